@@ -20,5 +20,6 @@ spec:
       http:
         paths:
           - {path: /ingest, pathType: Prefix, backend: {service: {name: hooks-ingest, port: {name: http}}}}
+          - {path: /publish, pathType: Prefix, backend: {service: {name: hooks-ingest, port: {name: http}}}}
           - {path: /subscribe, pathType: Prefix, backend: {service: {name: hooks-subscribe, port: {name: http}}}}
           - {path: /, pathType: Prefix, backend: {service: {name: hooks-inspector, port: {name: http}}}}
