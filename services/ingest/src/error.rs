@@ -27,7 +27,7 @@ pub enum IngestError {
     NoToken,
     #[error("this token cannot publish to this source")]
     OtherToken,
-    /// The text says what is wrong with a published event.
+    /// The text says what is wrong with a published event. It can quote the body, so it is not logged.
     #[error("{0}")]
     BadEvent(String),
     #[error("not stored: the database refuses this event")]
@@ -58,7 +58,7 @@ impl IngestError {
     /// Details for the log. Never contains a value that could be secret.
     pub fn detail(&self) -> &str {
         match self {
-            IngestError::Refused { detail, .. } | IngestError::BadEvent(detail) => detail,
+            IngestError::Refused { detail, .. } => detail,
             other => other.word(),
         }
     }

@@ -1,7 +1,8 @@
 //! Publishing over HTTP.
 
-use crate::stage::{Stage, plain, post};
+use crate::stage::{PATIENCE, Stage, plain, post};
 use hooks_testkit::http::{RawResponse, exchange, request};
+use hooks_testkit::until;
 use serde_json::{Value, json};
 
 const TOKEN: &str = "hk_publisher_of_the_tests_0000000000000000000";
@@ -153,4 +154,12 @@ async fn only_a_publish_token_with_the_source_in_its_scopes_publishes() {
     assert_eq!((webhook.status, webhook.text()), (401, "missing_header\n".into()));
     let stored: i64 = stage.db.query_one("select count(*) from events", &[]).await.get(0);
     assert_eq!(stored, 0);
+}
+
+#[tokio::test]
+async fn body_of_an_invalid_event_is_not_logged() {
+    let stage = stage().await;
+    assert_eq!(publish(&stage, "billing", &[], r#""encoded twice, with a password""#).await.status, 400);
+    until(PATIENCE, "the log line", async || stage.service.logs().contains("bad_event")).await;
+    assert!(!stage.service.logs().contains("with a password"), "{}", stage.service.logs());
 }
