@@ -45,7 +45,14 @@ create table if not exists hooks.outbox (
 ) partition by list (turn);
 create table if not exists hooks.outbox_1 partition of hooks.outbox for values in (1);
 create table if not exists hooks.outbox_2 partition of hooks.outbox for values in (2);
-create index if not exists outbox_problem on hooks.outbox (position) where problem is not null;
+-- `create index if not exists` would wait for every open transaction that has published, and block all others meanwhile.
+do $$
+begin
+    if to_regclass('hooks.outbox_problem') is null then
+        create index outbox_problem on hooks.outbox (position) where problem is not null;
+    end if;
+end
+$$;
 
 -- Publishes an event with any body. Returns its id. The event exists if and only if the transaction commits.
 create or replace function hooks.publish(
@@ -100,6 +107,10 @@ begin
             raise program_limit_exceeded using message = 'hooks: the headers have more than 16000 bytes';
         end if;
     end if;
+    -- Ingest reads UTF-8. One row that cannot be converted would fail its whole batch, so fail here instead.
+    if getdatabaseencoding() <> 'UTF8' then
+        perform convert_to(concat_ws(' ', type, key, content_type, headers), 'UTF8');
+    end if;
 
     -- As in shared/core/src/ids.rs, but with 64 random bits. Not from random(), which an application can seed.
     for n in 0..9 loop
@@ -123,6 +134,10 @@ create or replace function hooks.publish(
 returns text language sql as $$
     select hooks.publish(source, type, convert_to(data::text, 'UTF8'), 'application/json', key, headers)
 $$;
+
+-- Many databases revoke this default. publish_sources decides who may publish.
+grant execute on function hooks.publish(text, text, bytea, text, text, jsonb), hooks.publish(text, text, jsonb, text, jsonb)
+    to public;
 
 -- Truncates the partition that takes no new events and lets it take them, unless it still has some. This way deleted rows
 -- do not accumulate, even if an old snapshot keeps them from being vacuumed. Gives up if a transaction uses the partition.
@@ -151,5 +166,6 @@ begin
     execute format('grant select, update, delete, truncate on hooks.outbox, hooks.outbox_1, hooks.outbox_2 to %I', role);
     execute format('grant select, insert, update, delete on hooks.publish_sources to %I', role);
     execute format('grant select, update on hooks.outbox_turn, hooks.outbox_listening to %I', role);
+    execute format('grant execute on function hooks.take_turn to %I', role);
 end
 $$;

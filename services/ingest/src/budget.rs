@@ -71,6 +71,10 @@ impl Budget {
         Ok(hold)
     }
 
+    pub fn limit(&self) -> u64 {
+        self.lock().limit
+    }
+
     pub fn used(&self) -> u64 {
         self.lock().used
     }

@@ -4,7 +4,7 @@ mod mover;
 mod pace;
 
 use crate::routes::Ingest;
-use hooks_core::config::{Config, Listen};
+use hooks_core::config::Config;
 use hooks_core::db::{Pool, Target};
 use hooks_core::service::Refused;
 use mover::Mover;
@@ -54,10 +54,7 @@ impl Movers {
 /// How to connect to each outbox. A mover holds a lock and listens, so it bypasses a transaction pooler if it can.
 pub fn targets(config: &Config) -> Result<Vec<Target>, Refused> {
     let target = |(name, outbox): (&String, &hooks_core::config::Outbox)| {
-        let url = match (&outbox.database, &config.listen) {
-            (Some(url), _) | (None, Listen::Url(url)) => url,
-            (None, _) => &config.database_url,
-        };
+        let url = outbox.database.as_ref().unwrap_or(config.direct_database_url());
         Target::parse(url).map_err(|error| Refused::from(format!("outboxes.{name}.database: {error}")))
     };
     config.outboxes.iter().map(target).collect()

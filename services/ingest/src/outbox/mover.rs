@@ -17,11 +17,16 @@ use std::time::{Duration, Instant};
 use tokio::sync::mpsc;
 use tokio::time::timeout;
 use tokio_postgres::Row;
+use tokio_postgres::error::SqlState;
 
 /// Key of the advisory lock that lets one process at a time move the events of an outbox.
 const LOCK: i64 = 0x686f_6f6b_735f_6f62;
 /// How often a process tries to get the lock.
 const LOCK_INTERVAL: Duration = Duration::from_secs(2);
+/// A process without the lock reports this if the holder of the lock has reported nothing for `SILENCE`.
+const LOCKED: &str = "another session holds the outbox's lock: list each database in one outbox of one deployment, and \
+                      connect without a transaction pooler";
+const SILENCE: Duration = Duration::from_secs(40);
 /// The most events and bytes that a batch takes. A single event may be larger.
 const MAX_ROWS: i64 = 500;
 const MAX_BYTES: i64 = 4 << 20;
@@ -32,6 +37,9 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(5);
 /// Indexes are always used, because the outbox may have grown since the statements were planned.
 const SESSION: SessionOptions =
     SessionOptions { generic_plans: true, ..SessionOptions::service("hooks-ingest outbox") };
+
+/// The position and the event id of a row.
+type RowKey = (i64, String);
 
 pub struct Mover {
     pub name: String,
@@ -49,12 +57,12 @@ impl Mover {
         loop {
             let began = Instant::now();
             let Err(error) = self.serve(&mut pause).await;
-            let problem = error.to_string();
+            let problem = explain(&error);
             // The same problem is logged once, not with each attempt.
             if problem != last || began.elapsed() > Duration::from_secs(60) {
                 log::warn!(outbox = self.name.as_str(); "cannot move events, trying again: {problem}");
             }
-            self.report(Some(&problem)).await;
+            self.report(Some(&problem), Duration::ZERO).await;
             last = problem;
             pause.wait().await;
         }
@@ -66,18 +74,20 @@ impl Mover {
         session.batch_execute(store::READ_COMMITTED).await?;
         while !session.row(store::LOCK_OUTBOX, &[&LOCK]).await?.is_some_and(|row| row.get("locked")) {
             tokio::time::sleep(LOCK_INTERVAL).await;
+            self.report(Some(LOCKED), SILENCE).await;
         }
         session.run(store::RETRY_HELD, &[]).await?;
         let (mut hints, _) = listen(self.target.clone(), "hooks-ingest outbox");
         let mut pace = Pace::new(Instant::now());
         // The deletions before a restart are not known.
         let (mut deleted, mut checked) = (TURN, None::<Instant>);
+        let mut next_turn = Instant::now();
         loop {
             if checked.is_none_or(|at| at.elapsed() >= CHECK_INTERVAL) {
                 checked = Some(Instant::now());
                 self.allow_publishers(&session).await?;
                 let held = session.row(store::HELD, &[]).await?;
-                self.report(held.and_then(|row| row.get::<_, Option<String>>("problem")).as_deref()).await;
+                self.report(held.as_ref().and_then(|row| row.get("problem")), Duration::ZERO).await;
             }
             // The events of earlier notifications are visible now.
             while hints.try_recv().is_ok() {}
@@ -87,9 +97,12 @@ impl Mover {
                 session.run(store::ANNOUNCE_LISTENING, &[&(lease.as_millis() as i64)]).await?;
             }
             deleted += moved;
-            // If a transaction uses the partition, the next batch tries again.
-            if deleted >= TURN && session.row(store::TAKE_TURN, &[]).await.is_ok() {
-                deleted = 0;
+            if deleted >= TURN && next_turn <= Instant::now() {
+                match session.row(store::TAKE_TURN, &[]).await {
+                    Ok(_) => deleted = 0,
+                    // Each attempt delays events by its lock timeout, and pg_dump keeps its lock for hours.
+                    Err(_) => next_turn = Instant::now() + CHECK_INTERVAL,
+                }
             }
             if moved == 0 {
                 let _ = timeout(pace.patience(Instant::now()), published(&mut hints)).await;
@@ -105,7 +118,7 @@ impl Mover {
             for role in all {
                 sources.push(name.as_str());
                 roles.push(role.as_str());
-                limits.push(source.body_limit as i64);
+                limits.push(source.body_limit.min(self.ingest.budget.limit()) as i64);
             }
         }
         session.run(store::ALLOW_PUBLISHERS, &[&sources, &roles, &limits]).await?;
@@ -115,37 +128,38 @@ impl Mover {
     /// Moves the first events. Returns how many were deleted.
     async fn move_batch(&self, session: &Session) -> Result<usize, StoreError> {
         let began = self.ingest.clock.now();
-        let (mut positions, mut storing) = (vec![], vec![]);
+        let (mut keys, mut storing) = (vec![], vec![]);
         for row in session.rows(store::TAKE_OUTBOX, &[&MAX_ROWS, &MAX_BYTES]).await? {
-            let position: i64 = row.get("position");
+            let key: RowKey = (row.try_get("position")?, row.try_get("event_id")?);
             let event = match self.event(&row) {
                 Ok(event) => event,
                 Err(problem) => {
-                    self.hold(session, position, &problem.0).await?;
+                    self.hold(session, key, &problem.0).await?;
                     continue;
                 }
             };
             // Without room in memory, the next batch takes the rest.
             let Ok(hold) = self.ingest.budget.reserve(event.body.len() as u64) else { break };
-            positions.push(position);
+            keys.push(key);
             storing.push(self.ingest.commit(event, hold, began));
         }
         let (mut done, mut unavailable) = (vec![], None);
-        for (position, outcome) in positions.into_iter().zip(join_all(storing).await) {
+        for (key, outcome) in keys.into_iter().zip(join_all(storing).await) {
             match outcome {
-                StoreOutcome::Stored { .. } | StoreOutcome::Duplicate { .. } => done.push(position),
-                StoreOutcome::Refused { reason } => self.hold(session, position, &reason).await?,
+                StoreOutcome::Stored { .. } | StoreOutcome::Duplicate { .. } => done.push(key),
+                StoreOutcome::Refused { reason } => self.hold(session, key, &reason).await?,
                 StoreOutcome::Unavailable { reason } => unavailable = Some(reason),
             }
         }
-        if !done.is_empty() {
-            session.run(store::DELETE_MOVED, &[&done]).await?;
+        let (positions, ids): (Vec<_>, Vec<_>) = done.into_iter().unzip();
+        if !ids.is_empty() {
+            session.run(store::DELETE_MOVED, &[&positions, &ids]).await?;
         }
         match unavailable {
             Some(reason) => {
                 Err(StoreError::Unusable(format!("the relay's database is unavailable: {reason}")))
             }
-            None => Ok(done.len()),
+            None => Ok(ids.len()),
         }
     }
 
@@ -173,25 +187,45 @@ impl Mover {
             remote_addr: None,
             age: Duration::try_from_secs_f64(age).unwrap_or_default(),
         };
+        if published.body.len() as u64 > self.ingest.budget.limit() {
+            return Err("the event is larger than ingest.byte_budget: raise it, then restart ingest".into());
+        }
         published.into_event(&source)
     }
 
     /// Leaves an event in the outbox, where it does not block others.
-    async fn hold(&self, session: &Session, position: i64, problem: &str) -> Result<(), StoreError> {
+    async fn hold(&self, session: &Session, (position, id): RowKey, problem: &str) -> Result<(), StoreError> {
         log::error!(outbox = self.name.as_str(), position; "cannot move an event: {problem}");
-        session.run(store::HOLD, &[&position, &problem]).await?;
+        session.run(store::HOLD, &[&position, &id, &problem]).await?;
         Ok(())
     }
 
-    /// Tells `hooksctl doctor` whether the outbox works. Nothing depends on it.
-    async fn report(&self, problem: Option<&str>) {
+    /// Tells `hooksctl doctor` whether the outbox works, unless there is a report younger than `keep`.
+    async fn report(&self, problem: Option<&str>, keep: Duration) {
         let stored = async {
-            self.pool.get().await?.run(store::REPORT_OUTBOX, &[&self.name, &problem]).await?;
+            self.pool
+                .get()
+                .await?
+                .run(store::REPORT_OUTBOX, &[&self.name, &problem, &keep.as_secs_f64()])
+                .await?;
             Ok::<_, StoreError>(())
         };
         if let Err(error) = stored.await {
             log::debug!(outbox = self.name.as_str(); "cannot report the state of the outbox: {error}");
         }
+    }
+}
+
+/// Describes an error, with the remedy if the installation is incomplete.
+fn explain(error: &StoreError) -> String {
+    let StoreError::Query(cause) = error else { return error.to_string() };
+    match cause.code() {
+        Some(&SqlState::UNDEFINED_TABLE | &SqlState::INSUFFICIENT_PRIVILEGE) => {
+            format!(
+                "{error}: run `hooksctl outbox install --mover ROLE` with the role as which ingest connects"
+            )
+        }
+        _ => error.to_string(),
     }
 }
 

@@ -65,7 +65,7 @@ impl Published {
                 DedupeWindow::For(_) => verified.dedupe_key(&body_sha256),
             },
             // The log is searched this far back, also for the event's own id.
-            window_seconds: window_seconds(window).max(self.age.as_secs() as i64 + 1),
+            window_seconds: window_seconds(window).max(search_seconds(self.age)),
             event_id: self.event_id,
             delivery_id: verified.delivery_id,
             event_type: verified.event_type,
@@ -78,6 +78,19 @@ impl Published {
             body: self.body,
             body_sha256,
         })
+    }
+}
+
+/// How far back an earlier attempt may have stored an event of this age.
+fn search_seconds(age: Duration) -> i64 {
+    // The event gets older while it waits for its lane. A young one needs no margin, because the log is always searched
+    // for ten minutes.
+    const MARGIN: u64 = 300;
+    // The age comes from the application's database. A search of centuries would block the lane for all its sources.
+    const LONGEST: u64 = 366 * 86_400;
+    match age.as_secs() {
+        ..MARGIN => 0,
+        seconds => (seconds.min(LONGEST) + MARGIN) as i64,
     }
 }
 

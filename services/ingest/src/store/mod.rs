@@ -86,10 +86,14 @@ pub const CAPTURED_SECRETS: Sql = Sql::new(
 pub const LOCK_OUTBOX: Sql = Sql::new("lock_outbox", "select pg_try_advisory_lock($1) as locked");
 pub const ALLOW_PUBLISHERS: Sql = sql!("allow_publishers.sql");
 pub const TAKE_OUTBOX: Sql = sql!("take_outbox.sql");
-pub const DELETE_MOVED: Sql =
-    Sql::new("delete_moved", "delete from hooks.outbox where position = any($1::bigint[])");
-/// Leaves event $1 in the outbox, because of the problem $2.
-pub const HOLD: Sql = Sql::new("hold", "update hooks.outbox set problem = $2 where position = $1");
+/// Deletes the events with the positions $1 and the ids $2. Positions repeat after a restore or a new installation.
+pub const DELETE_MOVED: Sql = Sql::new(
+    "delete_moved",
+    "delete from hooks.outbox where position = any($1::bigint[]) and event_id = any($2::text[])",
+);
+/// Leaves the event with the position $1 and the id $2 in the outbox, because of the problem $3.
+pub const HOLD: Sql =
+    Sql::new("hold", "update hooks.outbox set problem = $3 where position = $1 and event_id = $2");
 pub const RETRY_HELD: Sql =
     Sql::new("retry_held", "update hooks.outbox set problem = null where problem is not null");
 /// How many events cannot be moved, and why the first one cannot.
@@ -107,12 +111,14 @@ pub const ANNOUNCE_LISTENING: Sql = Sql::new(
 pub const TAKE_TURN: Sql = Sql::new("take_turn", "select hooks.take_turn()");
 /// For take_turn, whatever the default of the database is.
 pub const READ_COMMITTED: &str = "set default_transaction_isolation = 'read committed'";
-/// Runs in the relay's database. $2 is what is wrong with the outbox $1, or null.
+/// Runs in the relay's database. $2 is what is wrong with the outbox $1, or null. Keeps a report of the last $3
+/// seconds.
 pub const REPORT_OUTBOX: Sql = Sql::new(
     "report_outbox",
     "insert into outboxes (name, seen_at, problem)
      values ($1, now(), $2)
-     on conflict (name) do update set seen_at = excluded.seen_at, problem = excluded.problem",
+     on conflict (name) do update set seen_at = excluded.seen_at, problem = excluded.problem
+     where outboxes.seen_at <= clock_timestamp() - make_interval(secs => $3)",
 );
 
 /// For the test that prepares every statement.

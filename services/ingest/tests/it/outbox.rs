@@ -22,6 +22,7 @@ const KILLS: usize = 200;
 /// An application's database with an installed outbox.
 async fn application(relay: &TestDb) -> TestDb {
     let db = TestDb::empty_on(relay.cluster()).await;
+    db.execute("alter default privileges revoke execute on functions from public", &[]).await;
     install(&db).await;
     db.client()
         .await
@@ -41,6 +42,10 @@ fn yaml(app: &TestDb) -> String {
 
 /// Ingest, which moves the events of an application.
 async fn start() -> (Stage, TestDb) {
+    start_with(yaml).await
+}
+
+async fn start_with(yaml: impl Fn(&TestDb) -> String) -> (Stage, TestDb) {
     let relay = TestDb::create().await;
     let app = application(&relay).await;
     let url = relay.url_for("ingest");
@@ -80,6 +85,24 @@ async fn wait_empty(app: &TestDb) {
         if left == 0 { Ok(()) } else { Err(left) }
     })
     .await;
+}
+
+async fn wait_reported(stage: &Stage, problem: &str) {
+    until(PATIENCE, problem, async || {
+        let all: String =
+            stage.db.query_one("select concat(array_agg(problem)) from outboxes", &[]).await.get(0);
+        if all.contains(problem) { Ok(()) } else { Err(all) }
+    })
+    .await;
+}
+
+/// Publishes an event, and changes its row before ingest can see it.
+async fn publish_changed(app: &TestDb, change: &str) {
+    let client = app.client().await;
+    client.batch_execute("begin").await.expect("begin");
+    let id = publish(&client, "0").await;
+    let sql = format!("update hooks.outbox set {change} where event_id = '{id}'; commit");
+    client.batch_execute(&sql).await.expect(change);
 }
 
 /// The bodies of the stored events in their order.
@@ -184,12 +207,14 @@ async fn outbox_can_be_installed_again_even_after_it_was_dropped() {
     let client = app.client().await;
     client.batch_execute("begin").await.expect("begin");
     publish(&client, "1").await;
-    client.batch_execute("commit").await.expect("commit");
+    // It does not wait for this transaction. Other publishers would have to wait, too.
     install(&app).await;
+    client.batch_execute("commit").await.expect("commit");
     publish(&client, "2").await;
     wait_empty(&app).await;
     // The positions begin at 1 again.
     client.batch_execute("drop schema hooks cascade").await.expect("dropped");
+    wait_reported(&stage, "run `hooksctl outbox install").await;
     install(&app).await;
     may_publish(&app, 1).await;
     publish(&client, "3").await;
@@ -223,18 +248,79 @@ async fn forged_event_is_held_and_reported() {
     stage.service.signal(Signal::Hup);
     may_publish(&app, 2).await;
     until(PATIENCE, "the event of the other source", async || stage.count("other").await == 1).await;
-    until(PATIENCE, "a report", async || {
-        let row = stage.db.query("select problem from outboxes where name = 'app'", &[]).await;
-        let problem: Option<String> = row.first().and_then(|row| row.get(0));
-        if problem.as_deref().is_some_and(|text| text.contains("cannot be moved: 2")) {
-            Ok(())
-        } else {
-            Err(problem)
-        }
-    })
-    .await;
+    wait_reported(&stage, "cannot be moved: 2").await;
     let stored: i64 = stage.db.query_one("select count(*) from events", &[]).await.get(0);
     assert_eq!(stored, 2);
+}
+
+#[tokio::test]
+async fn event_with_an_absurd_time_blocks_no_others() {
+    let (stage, app) = start().await;
+    for (count, time) in (1..).zip(["4000-01-01 BC", "-infinity", "infinity"]) {
+        publish_changed(&app, &format!("published_at = '{time}'")).await;
+        wait_stored(&stage, count).await;
+    }
+}
+
+#[tokio::test]
+async fn event_above_the_memory_budget_blocks_no_others() {
+    let (stage, app) =
+        start_with(|app| yaml(app).replace("1KiB", "4MiB") + "ingest: {byte_budget: 1MiB}").await;
+    publish_changed(&app, "body = repeat('x', 2000000)::bytea").await;
+    publish(&app.client().await, "1").await;
+    wait_stored(&stage, 1).await;
+    wait_reported(&stage, "ingest.byte_budget").await;
+    let limit: i64 = app.query_one("select max_bytes from hooks.publish_sources", &[]).await.get(0);
+    assert_eq!(limit, 1 << 20);
+}
+
+#[tokio::test]
+async fn text_that_ingest_cannot_read_is_refused_in_the_transaction() {
+    let relay = TestDb::create().await;
+    let app = TestDb::empty_on(relay.cluster()).await;
+    relay.execute(&format!("drop database {}", app.name()), &[]).await;
+    relay
+        .execute(&format!("create database {} template template0 encoding 'SQL_ASCII'", app.name()), &[])
+        .await;
+    install(&app).await;
+    app.execute("insert into hooks.publish_sources values ('shop', 'public', 1000)", &[]).await;
+    let client = app.client().await;
+    publish(&client, "1").await;
+    let latin =
+        client.batch_execute("select hooks.publish('shop', 'a', '1', key => 'caf' || E'\\xe9')").await;
+    assert_eq!(latin.expect_err("not UTF-8").code().map(|code| code.code()), Some("22021"));
+}
+
+/// Logical replication, for example, copies the rows but not the sequence.
+#[tokio::test]
+async fn event_is_not_deleted_with_another_one_of_the_same_position() {
+    let (stage, app) = start().await;
+    publish_changed(&app, "position = 100, turn = 1, problem = 'held'").await;
+    publish_changed(&app, "position = 100, turn = 2").await;
+    wait_stored(&stage, 1).await;
+    // The next batch begins after the deletion.
+    publish(&app.client().await, "1").await;
+    wait_stored(&stage, 2).await;
+    assert_eq!(app.query("select from hooks.outbox where position = 100", &[]).await.len(), 1);
+}
+
+/// Ingest was killed an hour ago between storing and deleting. Now the event waits ten seconds for its lane.
+#[tokio::test]
+async fn old_event_that_waits_for_its_lane_is_not_stored_twice() {
+    let (stage, app) = start().await;
+    stage.create_past_days().await;
+    let id = publish(&app.client().await, "0").await;
+    wait_empty(&app).await;
+    stage.age_events("1 hour 10 seconds").await;
+    publish_changed(&app, &format!("event_id = '{id}', published_at = now() - interval '1 hour'")).await;
+    wait_empty(&app).await;
+    assert_eq!(stage.count("shop").await, 1);
+}
+
+#[tokio::test]
+async fn second_outbox_in_the_same_database_is_reported() {
+    let both = "outboxes: {one: {publish: {shop: [public]}}, two: {publish: {other: [public]}}}";
+    wait_reported(&Stage::with(&format!("{both}{SOURCES}")).await, "holds the outbox's lock").await;
 }
 
 /// The relay's own database has an outbox, too. Another one that cannot be reached does not matter.

@@ -75,6 +75,18 @@ impl Stage {
         self.db.query_one("select count(*) from events where source = $1", &[&source]).await.get(0)
     }
 
+    /// Creates the partitions for [`Self::age_events`]. Call it before the first event, because lanes remember the days.
+    pub async fn create_past_days(&self) {
+        let sql = "set role hooks_owner;
+            select create_events_partition((now() at time zone 'UTC')::date - n) from generate_series(1, 3) n";
+        self.db.client().await.batch_execute(sql).await.expect("partitions");
+    }
+
+    /// Moves the arrival of all events back by an SQL interval of at most two days.
+    pub async fn age_events(&self, by: &str) {
+        self.db.execute("update events set received_at = received_at - $1::text::interval", &[&by]).await;
+    }
+
     /// Ends a load and checks that every acknowledged event is stored. Returns how many events were accepted.
     pub async fn finish_load(&self, load: Load) -> usize {
         let sent = load.end().await;

@@ -130,6 +130,16 @@ pub struct Config {
     pub warnings: Vec<String>,
 }
 
+impl Config {
+    /// The URL for sessions that hold a lock. It bypasses a transaction pooler if `listen_database_url` does.
+    pub fn direct_database_url(&self) -> &Secret {
+        match &self.listen {
+            Listen::Url(url) => url,
+            Listen::Same | Listen::Off => &self.database_url,
+        }
+    }
+}
+
 /// All faults of a configuration file, with their lines.
 #[derive(Debug)]
 pub struct ConfigError {
