@@ -106,7 +106,9 @@ pub async fn build(config: Config, places: &Places, seams: Seams) -> Result<Runn
     let alive = instance.clone().keep_alive(pool.clone(), stopping);
     let movers = Movers::start(ingest.clone(), pool.clone(), &config).await?;
     let (draining, drained) = shutdown::manual();
-    recover::start(target.clone(), ingest.clone(), drained.clone())?;
+    let direct = Target::parse(config.direct_database_url())
+        .map_err(|error| format!("listen_database_url: {error}"))?;
+    recover::start(direct, ingest.clone(), drained.clone())?;
     let server = serve(listener, ingest, drained).map_err(|error| format!("--listen {address}: {error}"))?;
     let admin = admin::serve(admin_listener, readiness.clone(), registry)
         .map_err(|error| format!("--admin-listen {admin_address}: {error}"))?;

@@ -2,7 +2,7 @@
 
 use hooks_core::config::Recover;
 use hooks_core::db::StoreError;
-use reqwest::header::{HeaderMap, RETRY_AFTER};
+use reqwest::header::{CONTENT_LENGTH, HeaderMap, RETRY_AFTER};
 use reqwest::{Method, StatusCode};
 use std::time::{Duration, Instant};
 use time::OffsetDateTime;
@@ -82,7 +82,11 @@ impl Api {
             return Err(Stop::Spent);
         }
         self.left -= 1;
-        let request = self.client.request(method, format!("{}/{path}", self.base)).query(query);
+        let mut request = self.client.request(method.clone(), format!("{}/{path}", self.base)).query(query);
+        // The library omits the length of an empty body, and servers may respond with 411.
+        if method == Method::POST {
+            request = request.header(CONTENT_LENGTH, 0);
+        }
         let mut answer = request.bearer_auth(&self.token).send().await?;
         let (status, headers) = (answer.status(), answer.headers().clone());
         let mut body = Vec::new();

@@ -17,7 +17,7 @@ use hooks_core::service::Refused;
 use hooks_core::shutdown::Shutdown;
 use hooks_core::{ExposeSecret as _, ids};
 use run::{Pass, Report, Run};
-use serde_json::json;
+use serde_json::{Value, json};
 use std::collections::{BTreeSet, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
@@ -102,7 +102,9 @@ impl State {
 
     /// `away` is true if events may have been lost since the last run.
     fn is_due(&self, recover: &Recover, away: bool) -> bool {
-        let due = away || self.ran_at.is_none_or(|at| at + recover.every <= self.now);
+        // A run that had to stop continues as soon as it may.
+        let due =
+            away || self.not_before.is_some() || self.ran_at.is_none_or(|at| at + recover.every <= self.now);
         self.wish.is_some() || due && !self.must_wait()
     }
 
@@ -167,7 +169,7 @@ impl Recovery {
         }
     }
 
-    /// Returns false if the provider was not asked, because another process is doing it or the API cannot be reached.
+    /// Returns false if the source still needs its check, because another process has the lock or this was a dry run.
     async fn run_locked(
         &self,
         session: &Session,
@@ -206,7 +208,8 @@ impl Recovery {
             let until = if dry { wish.since } else { wish.since.min(state.pass.until) };
             state.pass = Pass { until, began_at: None, cursor: None };
         }
-        let (report, stop) = match state.not_before.filter(|_| state.must_wait()) {
+        // An operator waits for a rate limit, but not for the pause after a failure.
+        let (report, stop) = match state.not_before.filter(|_| state.must_wait() && state.problem.is_none()) {
             Some(at) => {
                 let wait = (at - state.now).try_into().unwrap_or(RETRY);
                 (Report::default(), Some(Stop::Limited(wait)))
@@ -234,8 +237,14 @@ impl Recovery {
             let stopped = problem.or_else(|| stop.as_ref().map(Stop::to_string));
             let result = serde_json::to_value(Report { stopped, ..report }).unwrap_or_default();
             session.run(store::ANSWER_WISH, &[&name, &wish.id, &result]).await?;
+        } else if report.rejected + report.expired + report.abandoned > 0 {
+            let Report { rejected, expired, abandoned, .. } = report;
+            log::warn!(source = name, rejected, expired, abandoned; "some missing events are not recovered");
+            let details =
+                json!({"source": name, "rejected": rejected, "expired": expired, "abandoned": abandoned});
+            announce(session, &state, "recovery.skipped", details).await?;
         }
-        Ok(!matches!(stop, Some(Stop::Failed(_) | Stop::Limited(_) | Stop::Store(_))))
+        Ok(!dry)
     }
 
     async fn check(
@@ -265,6 +274,7 @@ impl Recovery {
             now: state.now,
             types: Vec::new(),
             dry,
+            manual: state.wish.is_some(),
             report: Report::default(),
             seen: HashSet::new(),
         };
@@ -282,7 +292,7 @@ impl Recovery {
     ) -> Result<(), StoreError> {
         let Pass { until, began_at, cursor } = &state.pass;
         // The provider may no longer know the cursor.
-        let kept = !matches!(stop, Some(Stop::Rejected(_) | Stop::Failed(_)));
+        let kept = !matches!(stop, Some(Stop::Rejected(_)));
         let (began_at, cursor) = (began_at.filter(|_| kept), cursor.as_ref().filter(|_| kept));
         let wait = match stop {
             Some(Stop::Limited(wait)) => Some(wait.as_secs_f64()),
@@ -293,12 +303,17 @@ impl Recovery {
         session.run(store::FORGET, &[&name]).await?;
         if let Some(problem) = problem.filter(|problem| state.problem.as_deref() != Some(problem)) {
             log::error!(source = name; "cannot recover events: {problem}");
-            let (event_id, details) = (ids::event_id(state.now), json!({"source": name, "problem": problem}));
-            session.row(store::ANNOUNCE, &[&name, &event_id, &details]).await?;
-            notify_once(session, SYSTEM_SOURCE).await;
+            announce(session, state, "recovery.failed", json!({"source": name, "problem": problem})).await?;
         }
         Ok(())
     }
+}
+
+/// Appends an event to `hooks.system`.
+async fn announce(session: &Session, state: &State, kind: &str, details: Value) -> Result<(), StoreError> {
+    session.row(store::ANNOUNCE, &[&state.source, &kind, &ids::event_id(state.now), &details]).await?;
+    notify_once(session, SYSTEM_SOURCE).await;
+    Ok(())
 }
 
 /// What an operator has to change so that the next run succeeds. `None` if it may succeed anyway.

@@ -9,15 +9,18 @@ use crate::store::recovery as store;
 use hooks_core::config::{Provider, Retention};
 use hooks_core::db::Session;
 use hooks_verify::Reason;
+use reqwest::StatusCode;
 use serde::Serialize;
 use std::collections::{BTreeMap, HashSet};
 use time::{Duration, OffsetDateTime};
 
 /// Requests that are left for asking when the list of deliveries is long.
 const FOR_ASKING: u32 = MAX_REQUESTS / 2;
-/// How much earlier than its delivery, by the provider's clock, an event can have arrived by the database's.
-const CLOCKS_DIFFER: Duration = Duration::HOUR;
-
+/// How long before a listed delivery its event can have arrived. The delivery may be a redelivery, which GitHub allows for
+/// three days, and GitHub Enterprise Server for seven.
+const ARRIVED_BEFORE: Duration = Duration::days(8);
+/// GitHub certainly still has a delivery of this age.
+const STILL_LISTED: Duration = Duration::days(2);
 /// A delivery may be listed a while after it began, and the provider's clock may differ.
 const OVERLAP: Duration = Duration::minutes(10);
 
@@ -79,6 +82,8 @@ pub struct Run<'a> {
     pub types: Vec<String>,
     /// Only count.
     pub dry: bool,
+    /// An operator requested this run.
+    pub manual: bool,
     pub report: Report,
     pub seen: HashSet<String>,
 }
@@ -169,7 +174,7 @@ impl Run<'_> {
     async fn in_log(&self, sent: &[Sent]) -> Result<HashSet<String>, Stop> {
         let Some(first) = sent.iter().map(|one| one.at).min() else { return Ok(HashSet::new()) };
         let ids: Vec<&str> = sent.iter().map(|one| one.id.as_str()).collect();
-        let since = first - CLOCKS_DIFFER;
+        let since = first - ARRIVED_BEFORE;
         let rows = self.session.rows(store::IN_LOG, &[&self.source.name.as_ref(), &ids, &since]).await?;
         Ok(rows.iter().map(|row| row.get("delivery_id")).collect())
     }
@@ -182,6 +187,7 @@ impl Run<'_> {
                     Err(error @ (IngestError::NotStorable | IngestError::Refused { .. })) => {
                         let source = self.source.name.as_ref();
                         log::warn!(source, delivery_id = one.id.as_str(); "a fetched event cannot be stored: {}", error.detail());
+                        self.report.rejected += 1;
                         continue;
                     }
                     done => done,
@@ -205,8 +211,9 @@ impl Run<'_> {
     async fn ask(&mut self) -> Result<(), Stop> {
         let Provider::GitHub { hook, .. } = self.provider else { return Ok(()) };
         let source = self.source.name.as_ref();
+        let mut result = Ok(());
         loop {
-            let rows = self.session.rows(store::OPEN, &[&source, &self.oldest()]).await?;
+            let rows = self.session.rows(store::OPEN, &[&source, &self.oldest(), &self.manual]).await?;
             let open = rows.iter().map(|row| Sent {
                 id: row.get("delivery_id"),
                 at: row.get("delivered_at"),
@@ -215,21 +222,27 @@ impl Run<'_> {
             });
             let open: Vec<Sent> = open.collect();
             if open.is_empty() {
-                return Ok(());
+                return result;
             }
             let arrived = self.in_log(&open).await?;
             let ids: Vec<&String> = arrived.iter().collect();
             self.session.run(store::ARRIVED, &[&source, &ids]).await?;
             for one in open.iter().filter(|one| !arrived.contains(&one.id)) {
-                self.session.run(store::COUNT, &[&source, &one.id, &1i32]).await?;
+                self.session.run(store::COUNT, &[&source, &one.id, &1i32, &true]).await?;
                 match github::redeliver(&mut self.api, hook, &one.content).await {
                     Ok(()) => self.report.asked += 1,
+                    // GitHub also responds with 404 if a token may read deliveries, but not request them.
+                    Err(Stop::Rejected(StatusCode::NOT_FOUND)) if self.now - one.at < STILL_LISTED => {
+                        self.session.run(store::COUNT, &[&source, &one.id, &-1i32, &true]).await?;
+                        result = Err(Stop::Denied(StatusCode::NOT_FOUND));
+                    }
                     Err(Stop::Rejected(status)) => {
                         log::warn!(source, delivery_id = one.id.as_str(); "the provider does not repeat a delivery: {status}");
                     }
                     Err(stop) => {
-                        self.session.run(store::COUNT, &[&source, &one.id, &-1i32]).await?;
-                        return Err(stop);
+                        let may_arrive = matches!(stop, Stop::Failed(_));
+                        self.session.run(store::COUNT, &[&source, &one.id, &-1i32, &may_arrive]).await?;
+                        return if matches!(stop, Stop::Spent) { result.and(Err(stop)) } else { Err(stop) };
                     }
                 }
             }

@@ -43,10 +43,14 @@ pub async fn enabled_types(api: &mut Api, hook: Option<&str>, source: &str) -> R
         Some(id) => endpoint.id == id,
         None => endpoint.url.split(['?', '#']).next().is_some_and(|url| url.ends_with(&path)),
     };
-    let found = list.data.into_iter().find(is_ours).map(|endpoint| endpoint.enabled_events);
-    found.ok_or_else(|| {
+    // Staging and production often differ only in the host, and in their event types.
+    let found: Vec<Endpoint> = list.data.into_iter().filter(is_ours).collect();
+    <[_; 1]>::try_from(found).map(|[endpoint]| endpoint.enabled_events).map_err(|found| {
+        let count = found.len();
         let wanted = hook.map_or_else(|| format!("a URL that ends in {path}"), |id| format!("the id {id}"));
-        Stop::Setup(format!("the Stripe account has no webhook endpoint with {wanted}: set `hook` to its id"))
+        Stop::Setup(format!(
+            "the Stripe account has {count} webhook endpoints with {wanted}: set `hook` to the id of yours"
+        ))
     })
 }
 

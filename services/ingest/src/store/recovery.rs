@@ -59,28 +59,19 @@ pub const ADD: Sql = Sql::new(
      from unnest($2::text[], $3::text[], $4::timestamptz[]) i(delivery_id, attempt, delivered_at)
      on conflict (source, delivery_id) do nothing",
 );
-/// The oldest deliveries to ask for that are newer than $2. One that was just asked for may still be on its way.
-pub const OPEN: Sql = Sql::new(
-    "recovery_open",
-    "select delivery_id, attempt, delivered_at
-     from recovery_asks
-     where source = $1 and delivered_at > $2 and not arrived and asked < 3
-        and (asked_at is null or asked_at < clock_timestamp() - interval '1 minute')
-     order by delivered_at
-     limit 100",
-);
+pub const OPEN: Sql = sql!("recovery_open.sql");
 pub const ARRIVED: Sql = Sql::new(
     "recovery_arrived",
     "update recovery_asks
      set arrived = true
      where source = $1 and delivery_id = any($2::text[])",
 );
-/// Counts a request for a delivery before it is sent, so that the event cannot arrive earlier. $3 is -1 if it was not
-/// sent after all.
+/// Counts a request for a delivery before it is sent, so that the event cannot arrive earlier. $3 is -1 if the provider
+/// did not accept it. With $4, the delivery goes to the end of the queue, and counts as requested if it arrives.
 pub const COUNT: Sql = Sql::new(
     "recovery_count",
     "update recovery_asks
-     set asked = asked + $3, asked_at = case when $3 > 0 then clock_timestamp() end
+     set asked = asked + $3, asked_at = case when $4 then clock_timestamp() end
      where source = $1 and delivery_id = $2",
 );
 /// Providers repeat no deliveries that are older than a few days.
@@ -90,9 +81,9 @@ pub const FORGET: Sql = Sql::new(
      where source = $1 and delivered_at < clock_timestamp() - interval '30 days'",
 );
 
-/// Reports a problem of source $1 on `hooks.system`.
+/// Reports a problem of source $1 on `hooks.system`, as an event of type $2.
 pub const ANNOUNCE: Sql =
-    Sql::new("recovery_announce", "select append_system_event($1, 'recovery.failed', $2, $3) as number");
+    Sql::new("recovery_announce", "select append_system_event($1, $2, $3, $4) as number");
 
 /// For the test that prepares every statement.
 pub const ALL: &[Sql] = &[

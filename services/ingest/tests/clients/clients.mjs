@@ -18,6 +18,12 @@ try {
   const again = await rest.repos.redeliverWebhookDelivery({ ...hook, delivery_id: deliveries[0].id });
   assert.equal(again.status, 202);
   await assert.rejects(new Octokit({ baseUrl: github }).rest.repos.listWebhookDeliveries(hook), { status: 401 });
+  const org = { org: "acme", hook_id: 7 };
+  assert.equal((await paginate(rest.orgs.listWebhookDeliveries, org)).length, 250);
+  assert.equal((await rest.orgs.redeliverWebhookDelivery({ ...org, delivery_id: 1 })).status, 202);
+  const app = new Octokit({ baseUrl: github, auth: "header.claims.signature" });
+  assert.equal((await app.paginate(app.rest.apps.listWebhookDeliveries)).length, 250);
+  assert.equal((await app.rest.apps.redeliverWebhookDelivery({ delivery_id: 1 })).status, 202);
   console.log("octokit lists deliveries and asks for another");
 
   const { hostname: host, port, protocol } = new URL(stripe);

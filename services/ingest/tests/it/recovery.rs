@@ -7,14 +7,30 @@ use hooks_testkit::db::TestDb;
 use hooks_testkit::process::{Output, Signal, run};
 use hooks_testkit::receiver::Script;
 use hooks_testkit::until;
+use serde_json::json;
 use time::{Duration, OffsetDateTime};
 
 /// Starts ingest with the source `hub`, and waits until it has checked the provider's list.
 async fn start(provider: &GitHub, more: &str) -> Stage {
-    let stage = Stage::with(&format!("sources:\n{}{more}", provider.source())).await;
+    let stage = start_with(&(provider.source() + more)).await;
     provider.deliver_to(Some(stage.address));
+    stage
+}
+
+async fn start_with(source: &str) -> Stage {
+    let stage = Stage::with(&format!("sources:\n{source}")).await;
     wait_for_run(&stage.db).await;
     stage
+}
+
+/// Waits for a periodic run, as if five minutes had passed.
+async fn next_run(db: &TestDb) {
+    db.execute("update source_heads set last_received_at = last_received_at - interval '5 minutes'", &[])
+        .await;
+    db.execute("update recovery_asks set asked_at = asked_at - interval '5 minutes'", &[]).await;
+    let due = "update recoveries set ran_at = null, not_before = null, checked_until = checked_until - interval '5 minutes'";
+    db.execute(due, &[]).await;
+    wait_for_run(db).await;
 }
 
 async fn wait_for_run(db: &TestDb) {
@@ -153,6 +169,9 @@ async fn rate_limit_postpones_a_run_and_counts_no_attempt() {
     assert_eq!(provider.api.requests().len(), requests, "the provider was not asked");
     let row = stage.db.query_one("select asked, not arrived from recovery_asks", &[]).await;
     assert_eq!((row.get::<_, i32>(0), row.get::<_, bool>(1)), (0, true));
+    // The run continues when the limit ends, without waiting for `every`.
+    stage.db.execute("update recoveries set not_before = now()", &[]).await;
+    provider.api.wait_for(requests + 1, PATIENCE).await;
 }
 
 #[tokio::test]
@@ -194,8 +213,8 @@ async fn requested_delivery_of_a_stored_event_is_an_ordinary_duplicate() {
 #[tokio::test]
 async fn stripe_events_are_fetched_signed_and_marked() {
     let stripe = Stripe::start().await;
-    let stage = Stage::with(&format!("sources:\n{}", stripe.source())).await;
-    wait_for_run(&stage.db).await;
+    let stage = start_with(&stripe.source()).await;
+    stage.create_past_days().await;
     for n in 0..250 {
         stripe.fail(&format!("evt_{n}"), "invoice.paid", minutes_ago(60) + Duration::seconds(n));
     }
@@ -217,7 +236,8 @@ async fn stripe_events_are_fetched_signed_and_marked() {
     let expected = &hooks_testkit::sign::stripe(crate::provider::SECRET, at, event.get("body"))[0].1;
     assert!(headers.contains(expected.as_str()), "{headers}");
     stage.wait_for_metric("hooks_ingest_recovered_total{source=\"pay\"}", 250.0).await;
-    // Stripe's own retries are duplicates, although their bodies differ.
+    // Stripe's own retries are duplicates, although their bodies differ and they come days later.
+    stage.age_events("2 days").await;
     let statuses = stripe.retry(stage.address).await;
     assert!(statuses.iter().all(|status| *status == 200), "{statuses:?}");
     assert_eq!(stage.count("pay").await, 252);
@@ -235,4 +255,140 @@ async fn hanging_api_delays_neither_events_nor_the_shutdown() {
     assert_eq!(stage.count("hub").await, 1);
     stage.service.signal(Signal::Term);
     assert!(stage.service.wait_exit(PATIENCE).await.success());
+}
+
+#[tokio::test]
+async fn webhooks_of_organizations_and_apps_are_recovered() {
+    let key = include_str!("../../src/recover/test-key.pem");
+    for place in [format!("organization: acme, hook: 7, token: {TOKEN}"), format!("app: 12, key: {key:?}")] {
+        let provider = GitHub::start().await;
+        let repository = format!("repository: acme/shop, hook: 7, token: {TOKEN}");
+        let stage = start_with(&provider.source().replace(&repository, &place)).await;
+        provider.deliver_to(Some(stage.address));
+        provider.list("missing", minutes_ago(60), 502);
+        assert_recovers(&stage, &[], "1 sent, 0 in the log, 1 asked for again").await;
+        wait_for_events(&stage, 1).await;
+        let request = provider.api.requests().pop().expect("a request");
+        assert!(!request.path().starts_with(HOOK));
+        assert_eq!(request.header("content-length"), Some("0"));
+    }
+}
+
+/// The proxy in front of ingest is down, while ingest can reach GitHub.
+#[tokio::test]
+async fn last_request_waits_until_webhooks_arrive_again() {
+    let provider = GitHub::start().await;
+    let stage = start(&provider, "").await;
+    provider.send_copies(0);
+    provider.list("missing", minutes_ago(1), 502);
+    for asked in [1, 2, 2, 2] {
+        next_run(&stage.db).await;
+        assert_eq!(provider.asked()["missing"], asked);
+    }
+    provider.send_copies(1);
+    provider.send("after-the-outage").await;
+    next_run(&stage.db).await;
+    wait_for_events(&stage, 2).await;
+}
+
+#[tokio::test]
+async fn delivery_whose_request_always_fails_blocks_no_others() {
+    let provider = GitHub::start().await;
+    let stage = start(&provider, "").await;
+    provider.list("broken", minutes_ago(2), 502);
+    provider.list("missing", minutes_ago(1), 502);
+    provider.api.respond(&format!("{HOOK}/deliveries/1/attempts"), Script::status(500));
+    next_run(&stage.db).await;
+    next_run(&stage.db).await;
+    assert_eq!(provider.asked().get("missing"), Some(&1));
+    // The pause after a failure is not a rate limit.
+    let counted = recover(&stage, &["--dry-run"]).await;
+    assert!(counted.stdout.starts_with("2 sent"), "{counted:?}");
+}
+
+#[tokio::test]
+async fn token_that_can_only_read_is_reported_and_uses_up_no_request() {
+    let provider = GitHub::start().await;
+    let stage = start(&provider, "").await;
+    provider.list("missing", minutes_ago(1), 502);
+    provider.api.respond(&format!("{HOOK}/deliveries/1/attempts"), Script::status(404));
+    let denied = recover(&stage, &[]).await;
+    assert!(denied.stderr.contains("(read and write)"), "{denied:?}");
+    assert_eq!(stage.db.query_one("select asked from recovery_asks", &[]).await.get::<_, i32>(0), 0);
+}
+
+#[tokio::test]
+async fn list_continues_at_the_page_that_failed() {
+    let provider = GitHub::start().await;
+    let stage = start(&provider, "").await;
+    let first = Script::status(200).header("Link", "<http://localhost/?cursor=two>; rel=\"next\"").body("[]");
+    provider
+        .api
+        .respond_in_turn(&format!("{HOOK}/deliveries"), [first, Script::status(502), Script::status(502)]);
+    next_run(&stage.db).await;
+    next_run(&stage.db).await;
+    assert!(provider.api.requests().pop().expect("a request").target().ends_with("cursor=two"));
+}
+
+#[tokio::test]
+async fn redelivery_of_an_older_event_is_not_missing() {
+    let provider = GitHub::start().await;
+    let stage = start(&provider, "").await;
+    stage.create_past_days().await;
+    provider.send("d-1").await;
+    stage.age_events("5 hours").await;
+    assert_recovers(&stage, &[], "1 sent, 1 in the log, 0 asked for again").await;
+}
+
+#[tokio::test]
+async fn periodic_run_reports_what_it_does_not_ask_for() {
+    let provider = GitHub::start().await;
+    let stage = start(&provider, "").await;
+    provider.list("rejected", minutes_ago(1), 401);
+    next_run(&stage.db).await;
+    let sql = "select convert_from(body, 'UTF8') from events where event_type = 'recovery.skipped'";
+    let event = until(PATIENCE, "the report", async || stage.db.query(sql, &[]).await.pop()).await;
+    assert!(event.get::<_, &str>(0).contains("\"rejected\": 1"));
+}
+
+/// A transaction pooler would take and release the lock in different sessions.
+#[tokio::test]
+async fn recovery_uses_the_direct_connection() {
+    let (provider, db) = (GitHub::start().await, TestDb::create().await);
+    let yaml = format!("listen_database_url: '{}'\nsources:\n{}", db.url(), provider.source());
+    let url = db.url_for("ingest");
+    let stage = Stage::on(db, &url, &yaml).await;
+    wait_for_run(&stage.db).await;
+    let sql = "select usename = session_user from pg_stat_activity
+        where datname = current_database() and application_name = 'hooks-ingest recover'";
+    assert!(stage.db.query_one(sql, &[]).await.get::<_, bool>(0));
+}
+
+#[tokio::test]
+async fn thousand_stripe_events_arrive_once_while_stripe_retries() {
+    let stripe = Stripe::start().await;
+    let stage = start_with(&stripe.source()).await;
+    for n in 0..1000 {
+        stripe.fail(&format!("evt_{n}"), "invoice.paid", minutes_ago(2));
+    }
+    stage
+        .db
+        .execute("update recoveries set ran_at = null, checked_until = now() - interval '1 hour'", &[])
+        .await;
+    until(PATIENCE, "the first fetched event", async || stage.count("pay").await > 0).await;
+    stripe.retry(stage.address).await;
+    wait_for_run(&stage.db).await;
+    let row = stage.db.query_one("select count(*), count(distinct delivery_id) from events", &[]).await;
+    assert_eq!((row.get::<_, i64>(0), row.get::<_, i64>(1)), (1000, 1000));
+}
+
+#[tokio::test]
+async fn two_stripe_endpoints_with_the_same_path_need_an_id() {
+    let stripe = Stripe::start().await;
+    let endpoint =
+        |host| json!({"id": host, "url": format!("https://{host}/ingest/pay"), "enabled_events": []});
+    let list = json!({"data": [endpoint("staging"), endpoint("production")], "has_more": false});
+    stripe.api.respond("/v1/webhook_endpoints", Script::status(200).body(list.to_string()));
+    let output = recover_from(&start_with(&stripe.source()).await, "pay", &[]).await;
+    assert!(output.stderr.contains("has 2 webhook endpoints"), "{output:?}");
 }

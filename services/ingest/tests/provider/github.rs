@@ -1,4 +1,4 @@
-//! GitHub with the webhook of one repository. It keeps a list of its deliveries, and repeats one on request.
+//! GitHub with one webhook, of a repository, an organization or an app. It keeps a list of its deliveries, and repeats one on request.
 
 use super::{SECRET, deliver, has_token, lock, query, reply};
 use hooks_testkit::receiver::{Receiver, Request, Script};
@@ -13,6 +13,7 @@ use tokio::sync::watch;
 
 pub const TOKEN: &str = "ghp_token-of-the-tests";
 pub const HOOK: &str = "/repos/acme/shop/hooks/7";
+const APP_HOOK: &str = "/app/hook";
 
 /// A provider on a free port. Its webhook goes to the source `hub` of the ingest at `target`.
 pub struct GitHub {
@@ -104,12 +105,17 @@ async fn push(target: SocketAddr, guid: &str) -> u16 {
 
 impl State {
     fn answer(self: &Arc<Self>, request: &Request, base: &str) -> Script {
-        if !has_token(request, TOKEN) {
+        let others = ["/orgs/acme/hooks/7", APP_HOOK];
+        let hook = others.into_iter().find(|hook| request.path().starts_with(hook)).unwrap_or(HOOK);
+        // An app sends a JSON web token. A unit test checks its signature.
+        let is_app = request.header("authorization").is_some_and(|value| value.split('.').count() == 3);
+        let allowed = if hook == APP_HOOK { is_app } else { has_token(request, TOKEN) };
+        if !allowed {
             return reply(401, &json!({"message": "Bad credentials", "status": "401"}));
         }
-        let path = request.path().strip_prefix(HOOK).unwrap_or_default();
+        let path = request.path().strip_prefix(hook).unwrap_or_default();
         match (request.method(), path.split('/').skip(1).collect::<Vec<_>>().as_slice()) {
-            ("GET", ["deliveries"]) => self.page(request, base),
+            ("GET", ["deliveries"]) => self.page(request, &format!("{base}{hook}")),
             ("POST", ["deliveries", id, "attempts"]) => self.redeliver(id),
             _ => reply(404, &json!({"message": "Not Found", "status": "404"})),
         }
@@ -129,7 +135,7 @@ impl State {
         match first.checked_sub(size) {
             None | Some(0) => script,
             Some(next) => {
-                let next = format!("{base}{HOOK}/deliveries?per_page={size}&cursor=v1_{next}");
+                let next = format!("{base}/deliveries?per_page={size}&cursor=v1_{next}");
                 script.header("Link", format!("<{next}>; rel=\"next\""))
             }
         }

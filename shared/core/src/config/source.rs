@@ -1,6 +1,6 @@
 //! The sources of `hooks.yaml`. Each is an endpoint for one provider.
 
-use super::recover::Recover;
+use super::recover::{Provider, Recover};
 use super::table::Table;
 use super::values;
 use crate::{ExposeSecret as _, Invalid, Secret};
@@ -47,6 +47,8 @@ impl DedupeWindow {
     pub const DEFAULT: DedupeWindow = DedupeWindow::For(Duration::from_secs(24 * 3600));
     /// The default for other schemes. They cannot distinguish a duplicate from a new event with the same body.
     pub const BODY_ONLY: DedupeWindow = DedupeWindow::For(Duration::from_secs(300));
+    /// The default with recovery from Stripe, which does not know that an event was recovered and retries for three days.
+    const STRIPE_RETRIES: DedupeWindow = DedupeWindow::For(Duration::from_secs(72 * 3600));
 
     pub(super) fn parse(text: &str) -> Result<Self, Invalid> {
         if text == "off" {
@@ -80,7 +82,7 @@ pub struct Source {
     pub default_skew: Option<Duration>,
     /// The source's own setting.
     pub dedupe_window: Option<DedupeWindow>,
-    /// The top-level setting.
+    /// The top-level setting, unless recovery needs a longer window.
     pub default_dedupe: Option<DedupeWindow>,
     pub retention: Retention,
     /// The source's own setting, in bytes.
@@ -193,7 +195,10 @@ impl Read<'_> {
             skew_window: written_skew.filter(|skew| !skew.is_zero()),
             default_skew: self.defaults.skew_window,
             dedupe_window: table.parsed("dedupe_window", DedupeWindow::parse),
-            default_dedupe: self.defaults.dedupe_window,
+            default_dedupe: match recover {
+                Some(Recover { with: Provider::Stripe { .. }, .. }) => Some(DedupeWindow::STRIPE_RETRIES),
+                _ => self.defaults.dedupe_window,
+            },
             retention: table.parsed("retention", Retention::parse).unwrap_or(self.defaults.retention),
             body_size_limit: table.size("body_size_limit"),
             default_body_limit: self.defaults.body_size_limit,
