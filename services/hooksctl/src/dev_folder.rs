@@ -1,7 +1,7 @@
 //! The `.hooks` folder of `hooksctl dev`, as the other commands read it.
 
-use crate::commands::dev::command_of;
 use crate::output::note;
+use crate::process::command_of;
 use crate::server::Endpoint;
 use anyhow::{Context as _, Result, ensure};
 use hooks_core::dev::SignInLinks;

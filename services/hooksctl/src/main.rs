@@ -11,6 +11,7 @@ mod migrations;
 mod moment;
 mod options;
 mod output;
+mod process;
 mod ranges;
 mod server;
 mod sign_with;

@@ -2,7 +2,7 @@
 
 use hooks_core::Invalid;
 use hooks_core::config::parse_duration;
-use hooks_core::push::settings::Start;
+use hooks_push::settings::Start;
 use std::time::{Duration, Instant, SystemTime};
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;

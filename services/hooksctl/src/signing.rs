@@ -5,9 +5,8 @@ use crate::target::Target;
 use anyhow::Result;
 use hooks_core::Config;
 use hooks_core::config::{self, ConfigError, Fault, Service};
-use hooks_core::push::declared;
-use hooks_core::push::settings::Checks;
 use hooks_http1::Request;
+use hooks_push::declared;
 use hooks_verify::{Settings, Signer, Verifier, public_address};
 use std::path::Path;
 use time::OffsetDateTime;
@@ -20,10 +19,6 @@ pub struct Signing {
     /// The URL that the source's verifier expects, for schemes that sign it. `None` signs the URL of the request.
     address: Option<String>,
 }
-
-/// For the settings of push subscriptions.
-pub const CHECKS: Checks =
-    Checks { signs: |name| hooks_verify::preset(name).is_some(), filter: hooks_filter::check };
 
 /// Reads the configuration and compiles the source's scheme.
 pub fn read(path: &Path, name: &str) -> Result<Signing> {
@@ -55,7 +50,7 @@ pub fn check(path: &Path, config: &Config) -> Result<(), Failed> {
         }
         faults.extend(compiled.err().iter().flatten().map(|fault| of_source(&source.name, fault)));
     }
-    let declared = declared::read(config, CHECKS).err().into_iter().flatten();
+    let declared = declared::read(config).err().into_iter().flatten();
     faults.extend(declared.map(|fault| Fault { key: fault.field, message: fault.message }));
     if faults.is_empty() { Ok(()) } else { Err(Failed(ConfigError::in_file(path, faults).to_string())) }
 }

@@ -18,14 +18,12 @@ use actix_service::{ServiceFactoryExt, fn_service, map_config};
 use actix_web::dev::{AppConfig, Server, ServerHandle, Service as _};
 use actix_web::rt::net::TcpStream;
 use actix_web::{App, web};
-use hooks_core::admin::{self, Readiness};
-use hooks_core::config::Config;
+use hooks_core::admin;
+use hooks_core::config::{self, Config};
 use hooks_core::db::{self, SessionOptions, Target};
-use hooks_core::instance::Instance;
-use hooks_core::service::{self, Places, Refused, Reloaded};
+use hooks_core::service::{self, Addresses, Refused, Reloaded, Skeleton};
 use hooks_core::shutdown::{self, Shutdown, ShutdownTrigger};
-use hooks_core::spans::Spans;
-use std::net::SocketAddr;
+use hooks_spans::Spans;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::Semaphore;
@@ -37,46 +35,44 @@ const DRAIN_SECONDS: u64 = 20;
 /// The running service.
 #[derive(Debug)]
 pub struct Running {
-    pub address: SocketAddr,
-    pub admin_address: SocketAddr,
-    readiness: Readiness,
+    pub skeleton: Skeleton,
     sources: CurrentSources,
     side_tasks: SideTasks,
     pool: db::Pool,
     server: ServerHandle,
-    admin: ServerHandle,
     movers: Movers,
     lanes: Vec<tokio::task::JoinHandle<()>>,
     draining: ShutdownTrigger,
-    background: ShutdownTrigger,
-    instance: Instance,
-    alive: tokio::task::JoinHandle<()>,
     spans: Spans,
     serving: tokio::task::JoinHandle<std::io::Result<()>>,
 }
 
 /// Starts the service with its real dependencies.
-pub async fn start(config: Config, places: &Places) -> Result<Running, Refused> {
+pub async fn start(config: Config, addresses: &Addresses) -> Result<Running, Refused> {
     let seams = Seams { spans: Spans::from_env("hooks-ingest")?, ..Seams::default() };
-    build(config, places, seams).await
+    build(config, addresses, seams).await
 }
 
 /// Opens the ports and starts all tasks. If the database is down, the service keeps trying to connect. Until then it
 /// answers 503 and `/readyz` gives the reason.
-pub async fn build(config: Config, places: &Places, seams: Seams) -> Result<Running, Refused> {
-    let (sources, warnings) = Sources::compile(&config).map_err(|faults| faults.join("\n"))?;
+pub async fn build(config: Config, addresses: &Addresses, seams: Seams) -> Result<Running, Refused> {
+    let (sources, warnings) = Sources::compile(&config)?;
     for warning in warnings {
         log::warn!("{warning}");
     }
-    let target = Target::parse(&config.database_url).map_err(|error| format!("database_url: {error}"))?;
+    let target = Target::primary(&config)?;
     service::raise_descriptors();
-    let (listener, address) = admin::bind("--listen", &places.listen)?;
-    let (admin_listener, admin_address) = admin::bind("--admin-listen", &places.admin)?;
 
-    let registry = admin::metrics();
-    let metrics = Metrics::register(&registry);
-    let readiness = Readiness::waiting_for(&[db::DATABASE, db::SCHEMA, ready::HEADS, ready::PARTITION]);
-    let (background, stopping) = shutdown::manual();
+    let pool = db::pool(&target, SessionOptions::service(NAME), 2, Duration::from_secs(3));
+    let (skeleton, listener) = Skeleton::start(
+        config::Service::Ingest,
+        &config,
+        addresses,
+        &pool,
+        &[ready::HEADS, ready::PARTITION],
+    )?;
+    let stopping = skeleton.shutdown.clone();
+    let metrics = Metrics::register(&skeleton.metrics);
     let notifier = Notifier::start(target.clone(), "hooks-ingest notify");
     let settings = LaneSettings {
         target: target.clone(),
@@ -99,39 +95,23 @@ pub async fn build(config: Config, places: &Places, seams: Seams) -> Result<Runn
         processors: Arc::new(Semaphore::new(std::thread::available_parallelism().map_or(1, usize::from))),
     };
 
-    let pool = db::pool(&target, SessionOptions::service(NAME), 2, Duration::from_secs(3));
-    let instance = Instance::new("ingest", env!("CARGO_PKG_VERSION"), config.hash.clone());
-    db::watch_database(pool.clone(), readiness.clone(), stopping.clone());
-    tokio::spawn(ready::watch(pool.clone(), sources.clone(), readiness.clone(), stopping.clone()));
-    let alive = instance.clone().keep_alive(pool.clone(), stopping);
+    tokio::spawn(ready::watch(pool.clone(), sources.clone(), skeleton.readiness.clone(), stopping));
     let movers = Movers::start(ingest.clone(), pool.clone(), &config).await?;
     let (draining, drained) = shutdown::manual();
-    let direct = Target::parse(config.direct_database_url())
-        .map_err(|error| format!("listen_database_url: {error}"))?;
+    let direct = Target::for_listening(&config)?.unwrap_or(target);
     recover::start(direct, ingest.clone(), drained.clone())?;
-    let server = serve(listener, ingest, drained).map_err(|error| format!("--listen {address}: {error}"))?;
-    let admin = admin::serve(admin_listener, readiness.clone(), registry)
-        .map_err(|error| format!("--admin-listen {admin_address}: {error}"))?;
-    let (server_handle, admin_handle) = (server.handle(), admin.handle());
-    tokio::spawn(admin);
-    let serving = tokio::spawn(server);
+    let server = serve(listener, ingest, drained).map_err(|error| skeleton.cannot_serve(error))?;
     Ok(Running {
-        address,
-        admin_address,
-        readiness,
+        skeleton,
         sources,
         side_tasks,
         pool,
-        server: server_handle,
-        admin: admin_handle,
+        server: server.handle(),
         movers,
         lanes: lane_tasks,
         draining,
-        background,
-        instance,
-        alive,
         spans: seams.spans,
-        serving,
+        serving: tokio::spawn(server),
     })
 }
 
@@ -193,21 +173,22 @@ fn serve(listener: std::net::TcpListener, ingest: Ingest, draining: Shutdown) ->
 
 impl service::Running for Running {
     fn check(config: &Config) -> Result<(), Refused> {
-        Sources::compile(config).map_err(|faults| faults.join("\n"))?;
-        Target::parse(&config.database_url).map_err(|error| format!("database_url: {error}"))?;
+        Sources::compile(config)?;
+        Target::primary(config)?;
+        Target::for_listening(config)?;
         outbox::targets(config)?;
         Ok(())
     }
 
-    fn addresses(&self) -> (SocketAddr, SocketAddr) {
-        (self.address, self.admin_address)
+    fn skeleton(&self) -> &Skeleton {
+        &self.skeleton
     }
 
     /// Applies changes to the sources. All other settings need a restart.
     async fn reload(&self, config: &Config) -> Result<Reloaded, Refused> {
         outbox::targets(config)?;
         let before = self.sources.all();
-        for warning in self.side_tasks.reload(config).map_err(|faults| faults.join("; "))? {
+        for warning in self.side_tasks.reload(config)? {
             log::warn!("{warning}");
         }
         for gone in before.names().iter().filter(|name| !config.sources.contains_key(**name)) {
@@ -217,15 +198,14 @@ impl service::Running for Running {
             );
         }
         self.movers.restart(config).await?;
-        self.instance.reconfigured(&config.hash);
         if let Err(reason) = ready::ensure_heads(&self.pool, &self.sources).await {
-            self.readiness.fail(ready::HEADS, reason);
+            self.skeleton.readiness.fail(ready::HEADS, reason);
         }
         Ok(Reloaded::InPlace)
     }
 
     async fn stop(self) {
-        self.readiness.stop();
+        self.skeleton.readiness.stop();
         let stopped = self.server.stop(true);
         self.draining.stop();
         stopped.await;
@@ -235,9 +215,7 @@ impl service::Running for Running {
         for lane in self.lanes {
             let _ = lane.await;
         }
-        self.background.stop();
-        let _ = self.alive.await;
         self.spans.stop().await;
-        self.admin.stop(false).await;
+        self.skeleton.stop().await;
     }
 }

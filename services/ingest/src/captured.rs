@@ -5,7 +5,7 @@ use crate::sources::{CapturedSecret, SourceReloader};
 use crate::store;
 use hooks_core::Secret;
 use hooks_core::db::{Pool, StoreError};
-use hooks_core::sealed::{Keyring, Place};
+use hooks_core::sealed::{Keyring, Location};
 use hooks_core::shutdown::Shutdown;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -43,7 +43,7 @@ impl Vault {
     pub async fn keep(&self, source: &str, secret: &Secret) -> Result<Capture, StoreError> {
         let missing = "HOOKS_SECRET_KEYS is not set; set it to store secrets";
         let keys = self.keys.as_ref().ok_or_else(|| StoreError::Unusable(missing.to_owned()))?;
-        let sealed = keys.seal(secret, Place::captured(source));
+        let sealed = keys.seal(secret, Location::captured(source));
         let stored = self.pool.get().await?.run(store::CAPTURE_SECRET, &[&source, &sealed]).await?;
         Ok(if stored == 0 { Capture::AlreadyExists } else { Capture::Stored })
     }
@@ -56,7 +56,7 @@ impl Vault {
         for row in rows {
             let source: String = row.get("source");
             let renewable_until: Option<OffsetDateTime> = row.get("renewable_until");
-            match keys.open(row.get("sealed"), Place::captured(&source)) {
+            match keys.open(row.get("sealed"), Location::captured(&source)) {
                 Ok(secret) => drop(found.insert(source, CapturedSecret { secret, renewable_until })),
                 Err(error) => {
                     log::error!(source = source.as_str(); "cannot decrypt the captured secret: {error}");

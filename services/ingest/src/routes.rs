@@ -20,8 +20,8 @@ use hooks_core::clock::Clock;
 use hooks_core::config::DedupeWindow;
 use hooks_core::db::Pool;
 use hooks_core::event::{Header, encode_headers};
-use hooks_core::spans::Spans;
 use hooks_core::{ids, remote};
+use hooks_spans::Spans;
 use hooks_verify::{
     Ack, ChallengeAnswer, Message, Parts, Refusal, Repeats, Request, Signer, Verdict, Verified,
 };

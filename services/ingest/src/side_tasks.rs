@@ -66,7 +66,7 @@ impl SideTasks {
     }
 
     /// See [`SourceReloader::reload`].
-    pub fn reload(&self, config: &Config) -> Result<Vec<String>, Vec<String>> {
+    pub fn reload(&self, config: &Config) -> Result<Vec<String>, Refused> {
         self.reloader.reload(config)
     }
 

@@ -84,12 +84,12 @@ pub struct Extras {
 
 impl Sources {
     /// Compiles every verifier and returns the warnings. The error lists all faults with their key paths.
-    pub fn compile(config: &Config) -> Result<(Self, Vec<String>), Vec<String>> {
+    pub fn compile(config: &Config) -> Result<(Self, Vec<String>), Refused> {
         Self::compile_with(config, &Extras::default())
     }
 
     /// Like `compile`, but includes secrets and keys that came from providers.
-    pub fn compile_with(config: &Config, extras: &Extras) -> Result<(Self, Vec<String>), Vec<String>> {
+    pub fn compile_with(config: &Config, extras: &Extras) -> Result<(Self, Vec<String>), Refused> {
         let mut ready = BTreeMap::new();
         let mut faults = Vec::new();
         let mut warnings = Vec::new();
@@ -111,7 +111,7 @@ impl Sources {
                 }
             }
         }
-        if faults.is_empty() { Ok((Self(ready), warnings)) } else { Err(faults) }
+        if faults.is_empty() { Ok((Self(ready), warnings)) } else { Err(faults.join("\n").into()) }
     }
 
     pub fn names(&self) -> Vec<&str> {
@@ -212,7 +212,7 @@ impl SourceReloader {
     /// The faults of the configuration, as in [`Sources::compile`].
     pub fn start(config: &Config, current: CurrentSources) -> Result<Self, Refused> {
         let extras = Extras::default();
-        let (sources, _) = Sources::compile_with(config, &extras).map_err(|faults| faults.join("\n"))?;
+        let (sources, _) = Sources::compile_with(config, &extras)?;
         current.replace(sources);
         Ok(Self { current, inputs: Mutex::new((config.clone(), extras)) })
     }
@@ -227,7 +227,7 @@ impl SourceReloader {
     ///
     /// # Errors
     /// The faults of the configuration. The previous sources stay in use.
-    pub fn reload(&self, config: &Config) -> Result<Vec<String>, Vec<String>> {
+    pub fn reload(&self, config: &Config) -> Result<Vec<String>, Refused> {
         let mut inputs = self.lock();
         let (sources, warnings) = Sources::compile_with(config, &inputs.1)?;
         inputs.0 = config.clone();
@@ -255,10 +255,7 @@ impl SourceReloader {
         match Sources::compile_with(config, extras) {
             Ok((sources, _)) => self.current.replace(sources),
             Err(faults) => {
-                log::error!(
-                    "cannot apply captured secrets, the previous sources stay in use: {}",
-                    faults.join("; ")
-                );
+                log::error!("cannot apply captured secrets, the previous sources stay in use: {faults}");
             }
         }
     }

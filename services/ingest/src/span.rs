@@ -4,13 +4,13 @@
 use crate::event::NewEvent;
 use crate::lane::StoreOutcome;
 use hooks_core::event::decode_headers;
-use hooks_core::spans::{Done, Place, Spans};
+use hooks_spans::{Operation, Spans, TraceContext};
 use std::sync::Arc;
 use time::OffsetDateTime;
 
 /// The span of a request whose event is being stored.
 pub struct IngestSpan {
-    place: Place,
+    context: TraceContext,
     source: Arc<str>,
     event_id: String,
     event_type: Option<String>,
@@ -21,7 +21,7 @@ impl IngestSpan {
     /// Returns `None` if no spans are collected.
     pub fn begin(spans: &Spans, event: &NewEvent, began: OffsetDateTime) -> Option<Self> {
         spans.are_collected().then(|| Self {
-            place: Place::of(&event.event_id, &decode_headers(&event.headers)),
+            context: TraceContext::of(&event.event_id, &decode_headers(&event.headers)),
             source: event.source.clone(),
             event_id: event.event_id.clone(),
             event_type: event.event_type.clone(),
@@ -30,7 +30,7 @@ impl IngestSpan {
     }
 
     pub fn end(self, spans: &Spans, outcome: &StoreOutcome, ended: OffsetDateTime) {
-        let Self { place, source, event_id, event_type, began } = self;
+        let Self { context, source, event_id, event_type, began } = self;
         let (word, sequence, failure) = match outcome {
             StoreOutcome::Stored { sequence } => ("stored", Some(*sequence), None),
             StoreOutcome::Duplicate { sequence } => ("duplicate", Some(*sequence), None),
@@ -45,6 +45,9 @@ impl IngestSpan {
         }
         attributes.extend(sequence.map(|sequence| ("hooks.sequence", sequence.into())));
         attributes.extend(event_type.map(|event_type| ("hooks.event_type", event_type.into())));
-        spans.taken_in(&place, Done { name: format!("ingest {source}"), began, ended, attributes, failure });
+        spans.record_ingest(
+            &context,
+            Operation { name: format!("ingest {source}"), began, ended, attributes, failure },
+        );
     }
 }

@@ -9,21 +9,17 @@ use crate::tasks::live::Live;
 use crate::tasks::{indexer, sampler};
 use actix_web::dev::{Server, ServerHandle};
 use actix_web::{App, HttpServer, web};
-use hooks_core::admin::{self, Readiness};
-use hooks_core::config::Listen;
+use hooks_core::config::Service;
 use hooks_core::db::{self, SessionOptions, Standby, Target};
 use hooks_core::dev::Dev;
-use hooks_core::instance::Instance;
-use hooks_core::push::destination::{Policy, Resolver, SystemResolver};
 use hooks_core::sealed::Keyring;
-use hooks_core::service::{self, Places, Refused, Reloaded};
-use hooks_core::shutdown::{self, ShutdownTrigger};
+use hooks_core::service::{self, Addresses, Refused, Skeleton};
 use hooks_core::{Clock, Config};
-use std::net::{SocketAddr, TcpListener};
+use hooks_push::destination::{Policy, Resolver, SystemResolver};
+use std::net::TcpListener;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::runtime::Handle;
-use tokio::task::JoinHandle;
 
 const NAME: &str = "hooks-inspector";
 const SESSIONS: u32 = 8;
@@ -66,50 +62,36 @@ impl std::fmt::Debug for Seams {
 
 #[derive(Debug)]
 pub struct Running {
-    pub address: SocketAddr,
-    pub admin_address: SocketAddr,
-    readiness: Readiness,
-    background: ShutdownTrigger,
-    tasks: Vec<JoinHandle<()>>,
-    servers: [ServerHandle; 2],
+    pub skeleton: Skeleton,
+    server: ServerHandle,
 }
 
 /// Starts the service with its real dependencies.
-pub async fn start(config: Config, places: &Places) -> Result<Running, Refused> {
-    build(config, places, Seams::default()).await
+pub async fn start(config: Config, addresses: &Addresses) -> Result<Running, Refused> {
+    build(config, addresses, Seams::default()).await
 }
 
 /// Opens the ports and starts serving without waiting for the database. Until the database is ready, `/readyz` reports
 /// what is missing and requests that need it get 503.
-pub async fn build(config: Config, places: &Places, seams: Seams) -> Result<Running, Refused> {
-    let target = Target::parse(&config.database_url).map_err(|error| format!("database_url: {error}"))?;
-    let listen_target = match &config.listen {
-        Listen::Same => Some(target.clone()),
-        Listen::Url(url) => {
-            Some(Target::parse(url).map_err(|error| format!("listen_database_url: {error}"))?)
-        }
-        Listen::Off => None,
-    };
-    let standby_target = Target::parse_standby(config.read_database_url.as_ref())?;
+pub async fn build(config: Config, addresses: &Addresses, seams: Seams) -> Result<Running, Refused> {
+    let target = Target::primary(&config)?;
+    let listen_target = Target::for_listening(&config)?;
+    let standby_target = Target::standby(&config)?;
     let policy = Policy::parse(&config.push.allow_destinations)?;
     let keyring = match seams.keyring {
         Some(keyring) => Some(keyring),
         None => Keyring::from_env(&|name| std::env::var(name).ok())?,
     };
-    let (listener, address) = admin::bind("--listen", &places.listen)?;
-    let (admin_listener, admin_address) = admin::bind("--admin-listen", &places.admin)?;
     let pool = db::pool(&target, SessionOptions::service(NAME), SESSIONS, SESSION_WAIT);
-    let readiness = Readiness::waiting_for(&[db::DATABASE, db::SCHEMA]);
-    let (background, stopping) = shutdown::manual();
-    let instance = Instance::new("inspector", env!("CARGO_PKG_VERSION"), config.hash.clone());
-    let registry = admin::metrics();
+    let (mut skeleton, listener) = Skeleton::start(Service::Inspector, &config, addresses, &pool, &[])?;
+    let stopping = skeleton.shutdown.clone();
     let standby = standby_target.map(|target| {
         let standby = Standby::new(&target, SessionOptions::service(NAME), SESSIONS, pool.clone());
-        standby.watched(&readiness, &registry, &stopping)
+        standby.watched(&skeleton.readiness, &skeleton.metrics, &stopping)
     });
     if keyring.is_none() {
         let reason = "HOOKS_SECRET_KEYS is not set: creating push subscriptions and rotating their secrets is disabled";
-        readiness.note("secret_keys", Some(reason.to_owned()));
+        skeleton.readiness.note("secret_keys", Some(reason.to_owned()));
     }
     let live = Live::default();
     let state = State::new(Inner {
@@ -121,7 +103,7 @@ pub async fn build(config: Config, places: &Places, seams: Seams) -> Result<Runn
         dev: seams.dev.or_else(|| Dev::from_env(&|name| std::env::var(name).ok())),
         body_time: seams.body_time,
         config,
-        pool: pool.clone(),
+        pool,
         standby,
         clock: seams.clock,
         hasher: Hasher::default(),
@@ -129,20 +111,15 @@ pub async fn build(config: Config, places: &Places, seams: Seams) -> Result<Runn
         runtime: Handle::current(),
     });
     let hints = listen_target.map(|target| db::listen(target, "hooks-inspector listen").0);
-    let tasks = vec![
-        db::watch_database(pool.clone(), readiness.clone(), stopping.clone()),
+    skeleton.tasks.extend([
         tokio::spawn(indexer::run(target, live.hints(), stopping.clone())),
         tokio::spawn(sampler::run(state.clone(), stopping.clone())),
         tokio::spawn(live.run(state.pool.clone(), hints, stopping.clone())),
-        instance.keep_alive(pool, stopping),
-    ];
-    let cannot = |error: std::io::Error| format!("cannot start the server: {error}");
-    let public = serve(listener, state).map_err(cannot)?;
-    let private = admin::serve(admin_listener, readiness.clone(), registry).map_err(cannot)?;
-    let servers = [public.handle(), private.handle()];
-    tokio::spawn(public);
-    tokio::spawn(private);
-    Ok(Running { address, admin_address, readiness, background, tasks, servers })
+    ]);
+    let server = serve(listener, state).map_err(|error| skeleton.cannot_serve(error))?;
+    let running = Running { skeleton, server: server.handle() };
+    tokio::spawn(server);
+    Ok(running)
 }
 
 fn serve(listener: TcpListener, state: State) -> std::io::Result<Server> {
@@ -164,28 +141,20 @@ fn serve(listener: TcpListener, state: State) -> std::io::Result<Server> {
 
 impl service::Running for Running {
     fn check(config: &Config) -> Result<(), Refused> {
-        Target::parse(&config.database_url).map_err(|error| format!("database_url: {error}"))?;
-        Target::parse_standby(config.read_database_url.as_ref())?;
+        Target::primary(config)?;
+        Target::for_listening(config)?;
+        Target::standby(config)?;
         Policy::parse(&config.push.allow_destinations)?;
         Ok(())
     }
 
-    fn addresses(&self) -> (SocketAddr, SocketAddr) {
-        (self.address, self.admin_address)
-    }
-
-    async fn reload(&self, _: &Config) -> Result<Reloaded, Refused> {
-        Ok(Reloaded::NeedsStart)
+    fn skeleton(&self) -> &Skeleton {
+        &self.skeleton
     }
 
     async fn stop(self) {
-        self.readiness.stop();
-        let [public, private] = self.servers;
-        self.background.stop();
-        public.stop(true).await;
-        for task in self.tasks {
-            let _ = tokio::time::timeout(Duration::from_secs(2), task).await;
-        }
-        private.stop(false).await;
+        self.skeleton.begin_shutdown();
+        self.server.stop(true).await;
+        self.skeleton.stop().await;
     }
 }

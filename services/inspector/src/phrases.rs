@@ -1,6 +1,6 @@
 //! Parts of sentences for people: durations, counts, reasons.
 
-/// A span as people read it.
+/// Formats a duration.
 pub fn duration(seconds: f64) -> String {
     match seconds.max(0.0) {
         0.0 => "0".to_owned(),
@@ -36,7 +36,7 @@ pub fn counted(n: impl Into<i64>, noun: &str) -> String {
     }
 }
 
-/// While the circuit of a receiver is open.
+/// The status of a subscription while its receiver's circuit is open.
 pub fn not_responding(failures: i32, wait: time::Duration) -> String {
     let wait = duration(wait.as_seconds_f64().max(1.0));
     format!("Not responding ({} in a row). Next try in {wait}.", counted(failures, "failure"))

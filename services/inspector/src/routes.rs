@@ -3,6 +3,8 @@
 
 use crate::access::Access;
 use crate::api;
+use crate::error::Error;
+use crate::http::{Answer, Call};
 use crate::ops::filter::Trial;
 use crate::ops::push::deliveries::Detail;
 use crate::ops::push::event_replay::{Replayed, To};
@@ -11,7 +13,7 @@ use crate::pages;
 use crate::route::{Method, Route, route};
 use crate::store::people::Person;
 use crate::store::tokens::TokenRow;
-use hooks_core::push::settings::{NewSubscription, Settings};
+use hooks_push::settings::{NewSubscription, Settings};
 use std::sync::OnceLock;
 
 pub fn table() -> &'static [Route] {
@@ -131,7 +133,7 @@ fn tokens() -> Vec<Route> {
 }
 
 fn people() -> Vec<Route> {
-    use api::{audit, invites, openapi, users};
+    use api::{audit, invites, users};
     vec![
         route!(Get "/api/users" Admin users::list)
             .about("listUsers", "List all users")
@@ -177,7 +179,7 @@ fn people() -> Vec<Route> {
             .about("exportAudit", "Download the audit log as CSV or JSON lines")
             .query(audit::EXPORT_QUERY)
             .media(&["text/csv", "application/jsonl"]),
-        route!(Get "/api/openapi.json" Public openapi::document)
+        route!(Get "/api/openapi.json" Public description)
             .about("getOpenapi", "Get this API description")
             .media(&["application/json"]),
     ]
@@ -310,4 +312,10 @@ fn push() -> Vec<Route> {
             .about("cancelDelivery", "Cancel a pending delivery")
             .status(204),
     ]
+}
+
+/// The API description with the address under which the caller reaches this service.
+async fn description(call: Call) -> Result<Answer, Error> {
+    let text = api::openapi::text(table(), &call.incoming.base_url(&call.state));
+    Ok(Answer::of(200, "application/json", text).with("Cache-Control", "max-age=300"))
 }

@@ -6,8 +6,8 @@ use hooks_core::Secret;
 use hooks_core::config::Source;
 use hooks_core::event::Header;
 use hooks_verify::{
-    Settings, Signer, Verifier, credential_headers, credential_parameters, is_telling_header,
-    is_telling_parameter, preset,
+    Settings, Signer, Verifier, credential_headers, credential_parameters, is_sensitive_header,
+    is_sensitive_parameter, preset,
 };
 use std::collections::BTreeMap;
 
@@ -61,13 +61,13 @@ impl Schemes {
     /// Whether a header's value must be masked.
     pub fn hides_header(&self, source: &str, name: &str) -> bool {
         let mut credentials = self.possible(source).flat_map(|scheme| &scheme.headers);
-        is_telling_header(name) || credentials.any(|header| header.eq_ignore_ascii_case(name))
+        is_sensitive_header(name) || credentials.any(|header| header.eq_ignore_ascii_case(name))
     }
 
     /// Whether a query parameter's value must be masked.
     pub fn hides_parameter(&self, source: &str, name: &str) -> bool {
         let mut credentials = self.possible(source).flat_map(|scheme| &scheme.parameters);
-        is_telling_parameter(name) || credentials.any(|parameter| parameter.eq_ignore_ascii_case(name))
+        is_sensitive_parameter(name) || credentials.any(|parameter| parameter.eq_ignore_ascii_case(name))
     }
 
     /// A header with its value masked if necessary.

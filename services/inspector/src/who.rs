@@ -28,16 +28,16 @@ pub struct Who {
 
 /// The sources that a caller may see.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Sight {
+pub enum VisibleSources {
     All,
     Only(Vec<String>),
 }
 
-impl Sight {
+impl VisibleSources {
     pub fn covers(&self, source: &str) -> bool {
         match self {
-            Sight::All => true,
-            Sight::Only(sources) => sources.iter().any(|known| known == source),
+            VisibleSources::All => true,
+            VisibleSources::Only(sources) => sources.iter().any(|known| known == source),
         }
     }
 }
@@ -71,9 +71,9 @@ impl Who {
     }
 
     /// The sources that the caller may see. A token never sees more than its owner.
-    pub fn sight(&self) -> Sight {
+    pub fn sight(&self) -> VisibleSources {
         if self.is_admin() {
-            return Sight::All;
+            return VisibleSources::All;
         }
         let Some(token) = &self.token else { return self.person_sight() };
         if token.has_scope(ACCOUNT_SCOPE) && self.person.is_some() {
@@ -81,14 +81,16 @@ impl Who {
         }
         let owned = token.owner_id.map(|_| self.person_sight());
         let named = token.scopes.iter().filter(|scope| !is_special(scope));
-        Sight::Only(named.filter(|scope| owned.as_ref().is_none_or(|s| s.covers(scope))).cloned().collect())
+        VisibleSources::Only(
+            named.filter(|scope| owned.as_ref().is_none_or(|s| s.covers(scope))).cloned().collect(),
+        )
     }
 
-    fn person_sight(&self) -> Sight {
+    fn person_sight(&self) -> VisibleSources {
         match &self.person {
-            Some(person) if person.is_admin() => Sight::All,
-            Some(person) => Sight::Only(person.scopes.clone()),
-            None => Sight::Only(Vec::new()),
+            Some(person) if person.is_admin() => VisibleSources::All,
+            Some(person) => VisibleSources::Only(person.scopes.clone()),
+            None => VisibleSources::Only(Vec::new()),
         }
     }
 
@@ -156,7 +158,7 @@ mod tests {
     fn token_never_has_more_permissions_than_its_owner() {
         let member = person("member", &["a"]);
         assert!(!token("pat", &["admin"], Some(&member)).is_admin());
-        assert_eq!(token("pat", &["a", "b"], Some(&member)).sight(), Sight::Only(vec!["a".into()]));
+        assert_eq!(token("pat", &["a", "b"], Some(&member)).sight(), VisibleSources::Only(vec!["a".into()]));
         assert!(token("pat", &["admin"], None).is_admin());
         assert!(token("listener", &["admin"], None).is_admin());
     }
@@ -166,10 +168,10 @@ mod tests {
         let admin = person("admin", &[]);
         let narrow = token("pat", &["a"], Some(&admin));
         assert!(!narrow.is_admin() && !narrow.acts_as_person() && narrow.may_read());
-        assert_eq!(narrow.sight(), Sight::Only(vec!["a".into()]));
+        assert_eq!(narrow.sight(), VisibleSources::Only(vec!["a".into()]));
         let account = token("pat", &["account"], Some(&admin));
         assert!(!account.is_admin() && account.acts_as_person());
-        assert_eq!(account.sight(), Sight::All);
+        assert_eq!(account.sight(), VisibleSources::All);
         assert!(!token("listener", &["a"], Some(&admin)).may_read());
         assert!(!token("listener", &["account"], Some(&admin)).acts_as_person());
     }

@@ -8,10 +8,10 @@
 
 use futures_util::future::BoxFuture;
 use hooks_core::config::Service;
-use hooks_core::push::destination::Resolver;
 use hooks_core::sealed::Keyring;
-use hooks_core::service::{self, Places};
+use hooks_core::service::{self, Addresses};
 use hooks_core::{Clock, Config};
+use hooks_push::destination::Resolver;
 use hooks_push_worker::app;
 use hooks_push_worker::cut::Cut;
 use hooks_push_worker::outgoing::Outgoing;
@@ -24,10 +24,10 @@ use tokio::time::Instant;
 
 #[tokio::main]
 async fn main() -> std::process::ExitCode {
-    let start = async |config: Config, places: &Places| {
+    let start = async |config: Config, addresses: &Addresses| {
         let keyring = Keyring::required(&|name| std::env::var(name).ok())?;
         let seams = faulty(Seams::real(&config.push)?);
-        app::build(config, keyring, places, seams).await
+        app::build(config, keyring, addresses, seams).await
     };
     service::run(Service::PushWorker, "A push-worker with a fault", start).await
 }

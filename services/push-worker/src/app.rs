@@ -1,6 +1,7 @@
 //! Assembles, starts and stops the service.
 
 use crate::APPLICATION;
+use crate::connect::Connector;
 use crate::context::{Context, LARGE_BODIES_KIB};
 use crate::cut::Cut;
 use crate::filtering::Filtering;
@@ -12,19 +13,16 @@ use crate::{follow_up, record, store};
 use actix_web::dev::{Server, ServerHandle};
 use actix_web::web;
 use hooks_core::admin::{self, Readiness};
-use hooks_core::config::{Config, Listen, Source};
+use hooks_core::config::{Config, Service, Source};
 use hooks_core::db::{self, ListenState, Pool, SessionOptions, Target};
-use hooks_core::instance::Instance;
-use hooks_core::push::FieldFault;
-use hooks_core::push::declared;
-use hooks_core::push::destination::Policy;
-use hooks_core::push::settings::Checks;
 use hooks_core::sealed::Keyring;
-use hooks_core::service::{self, Places, Refused, Reloaded};
-use hooks_core::shutdown::{self, Shutdown, ShutdownTrigger};
-use hooks_core::spans::Spans;
+use hooks_core::service::{self, Addresses, Refused, Skeleton};
+use hooks_push::FieldFault;
+use hooks_push::declared;
+use hooks_push::destination::Policy;
+use hooks_spans::Spans;
 use std::collections::BTreeMap;
-use std::net::{SocketAddr, TcpListener};
+use std::net::TcpListener;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::{Notify, Semaphore, mpsc, watch};
@@ -38,67 +36,58 @@ const RECORD_LIMIT: Duration = Duration::from_secs(5);
 /// A running service.
 #[derive(Debug)]
 pub struct Running {
-    pub address: SocketAddr,
-    pub admin: SocketAddr,
-    pub readiness: Readiness,
-    trigger: ShutdownTrigger,
-    main: JoinHandle<()>,
+    pub skeleton: Skeleton,
+    push: Push,
+    spans: Spans,
+    server: ServerHandle,
 }
 
 impl service::Running for Running {
     fn check(config: &Config) -> Result<(), Refused> {
-        Target::parse(&config.database_url)?;
+        Target::primary(config)?;
+        Target::for_listening(config)?;
+        maintenance_target(config)?;
+        Connector::new(config.push.connect_timeout, config.push.proxy.as_deref())?;
         Policy::parse(&config.push.allow_destinations)?;
         check_declared(config)
     }
 
-    fn addresses(&self) -> (SocketAddr, SocketAddr) {
-        (self.address, self.admin)
-    }
-
-    async fn reload(&self, _: &Config) -> Result<Reloaded, Refused> {
-        Ok(Reloaded::NeedsStart)
+    fn skeleton(&self) -> &Skeleton {
+        &self.skeleton
     }
 
     async fn stop(self) {
-        self.trigger.stop();
-        if let Err(error) = self.main.await {
-            log::error!("the service did not stop cleanly: {error}");
-        }
+        self.skeleton.begin_shutdown();
+        self.push.drain().await;
+        self.spans.stop().await;
+        self.server.stop(true).await;
+        self.skeleton.stop().await;
     }
 }
 
 /// Starts the service.
-pub async fn start(config: Config, places: &Places) -> Result<Running, Refused> {
+pub async fn start(config: Config, addresses: &Addresses) -> Result<Running, Refused> {
     let keyring = Keyring::required(&|name| std::env::var(name).ok())?;
     let seams = Seams::real(&config.push)?;
-    build(config, keyring, places, seams).await
+    build(config, keyring, addresses, seams).await
 }
 
 /// Opens the ports and starts all tasks. If the database is unreachable, the service waits for it.
 pub async fn build(
     config: Config,
     keyring: Keyring,
-    places: &Places,
+    addresses: &Addresses,
     seams: Seams,
 ) -> Result<Running, Refused> {
-    let (trigger, shutdown) = shutdown::manual();
-    let target = Target::parse(&config.database_url)?;
-    let maintenance_target = match &config.maintenance_url {
-        None => target.clone(),
-        Some(url) => {
-            Target::parse(url).map_err(|error| format!("HOOKS_MAINTENANCE_DATABASE_URL: {error}"))?
-        }
-    };
+    let target = Target::primary(&config)?;
+    let maintenance_target = maintenance_target(&config)?;
     check_declared(&config)?;
     let policy = Policy::parse(&config.push.allow_destinations)?;
-    let (public, address) = admin::bind("--listen", &places.listen)?;
-    let (private, admin_address) = admin::bind("--admin-listen", &places.admin)?;
-    let readiness = Readiness::waiting_for(&["database", "schema", "protocol"]);
-    let page = admin::metrics();
-    let metrics = Metrics::register(&page);
     let pool = db::pool(&target, SessionOptions::service(APPLICATION), 3, Duration::from_secs(3));
-    let instance = Instance::new("push-worker", env!("CARGO_PKG_VERSION"), config.hash.clone());
+    let (mut skeleton, listener) =
+        Skeleton::start(Service::PushWorker, &config, addresses, &pool, &["protocol"])?;
+    let Skeleton { readiness, shutdown, instance, .. } = &skeleton;
+    let metrics = Metrics::register(&skeleton.metrics);
     log::info!(worker:% = instance.id, concurrency = config.push.concurrency; "claiming deliveries under this name");
 
     let (reports, reported) = mpsc::channel(config.push.concurrency);
@@ -109,8 +98,8 @@ pub async fn build(
         settings: config.push.clone(),
         policy,
         keyring,
-        target: target.clone(),
-        pool: pool.clone(),
+        target,
+        pool,
         slots: Slots::new(config.push.concurrency, metrics.in_flight.clone()),
         metrics,
         shutdown: shutdown.clone(),
@@ -122,7 +111,7 @@ pub async fn build(
         paused_sources: config.sources.values().filter(|s| s.paused).map(|s| s.name.clone()).collect(),
         seams,
     });
-    let listen_state = start_listening(&config, &target, &context)?;
+    let listen_state = start_listening(&config, &context)?;
     let tasks = TaskTracker::new();
     let filtering = Filtering::new(context.clone(), listen_state.clone());
     let worker = Worker::new(context.clone(), listen_state, reports, follow_ups.clone(), tasks.clone());
@@ -134,32 +123,33 @@ pub async fn build(
         cut,
         drain: config.push.drain,
     };
-    let public = serve_health(public).map_err(|error| error.to_string())?;
-    let private = admin::serve(private, readiness.clone(), page).map_err(|error| error.to_string())?;
-    let background = vec![
+    skeleton.tasks.extend([
         filtering.start(),
-        db::watch_database(pool.clone(), readiness.clone(), shutdown.clone()),
         watch_claims(context.clone(), readiness.clone()),
+        // Maintenance can be aborted at any point, because the next round finishes its work.
         hooks_maintenance::spawn(
             maintenance_target,
             hooks_maintenance::Settings::from(&config),
             readiness.clone(),
             shutdown.clone(),
         ),
-    ];
-    let alive = instance.keep_alive(pool.clone(), shutdown.clone());
-    let servers = Servers::start([public, private]);
-    let spans = context.seams.spans.clone();
-    let parts = Parts { readiness: readiness.clone(), shutdown, push, background, alive, servers, spans };
-    Ok(Running { address, admin: admin_address, readiness, trigger, main: tokio::spawn(parts.run()) })
+    ]);
+    let server = serve_health(listener).map_err(|error| skeleton.cannot_serve(error))?;
+    let running = Running { skeleton, push, spans: context.seams.spans.clone(), server: server.handle() };
+    tokio::spawn(server);
+    Ok(running)
+}
+
+fn maintenance_target(config: &Config) -> Result<Target, Refused> {
+    let Some(url) = &config.maintenance_url else { return Ok(Target::primary(config)?) };
+    Ok(Target::parse(url).map_err(|error| format!("HOOKS_MAINTENANCE_DATABASE_URL: {error}"))?)
 }
 
 /// Checks the subscriptions in `hooks.yaml` at startup, so that an invalid one does not first fail when it is applied.
 fn check_declared(config: &Config) -> Result<(), Refused> {
     let text =
         |faults: Vec<FieldFault>| faults.iter().map(FieldFault::to_string).collect::<Vec<_>>().join("\n");
-    let checks = Checks { signs: |name| hooks_verify::preset(name).is_some(), filter: hooks_filter::check };
-    declared::read(config, checks).map_err(text)?;
+    declared::read(config).map_err(text)?;
     Ok(())
 }
 
@@ -170,12 +160,8 @@ fn credential_headers(config: &Config) -> BTreeMap<String, Vec<String>> {
 }
 
 /// Wakes the worker on notifications. Without them, it finds the same work at its next poll (L13).
-fn start_listening(config: &Config, target: &Target, context: &Arc<Context>) -> Result<ListenState, Refused> {
-    let target = match &config.listen {
-        Listen::Off => return Ok(ListenState::default()),
-        Listen::Same => target.clone(),
-        Listen::Url(url) => Target::parse(url).map_err(|error| format!("listen_database_url: {error}"))?,
-    };
+fn start_listening(config: &Config, context: &Arc<Context>) -> Result<ListenState, Refused> {
+    let Some(target) = Target::for_listening(config)? else { return Ok(ListenState::default()) };
     let (mut hints, state) = db::listen(target, "hooks-push-worker-listen");
     let (wake, new_events) = (context.wake.clone(), context.new_events.clone());
     let shutdown = context.shutdown.clone();
@@ -235,6 +221,7 @@ async fn update_claim_status(pool: &Pool, ours: i32, metrics: &Metrics, readines
 }
 
 /// The tasks that claim, send and record.
+#[derive(Debug)]
 struct Push {
     worker: JoinHandle<()>,
     recorder: JoinHandle<()>,
@@ -265,52 +252,9 @@ impl Push {
     }
 }
 
-struct Parts {
-    readiness: Readiness,
-    shutdown: Shutdown,
-    push: Push,
-    background: Vec<JoinHandle<()>>,
-    alive: JoinHandle<()>,
-    servers: Servers,
-    spans: Spans,
-}
-
-impl Parts {
-    async fn run(self) {
-        self.shutdown.wait().await;
-        self.readiness.stop();
-        self.push.drain().await;
-        for task in self.background.into_iter().chain([self.alive]) {
-            // Maintenance can be aborted at any point, because the next round finishes its work.
-            let abort = task.abort_handle();
-            if timeout(Duration::from_secs(2), task).await.is_err() {
-                abort.abort();
-            }
-        }
-        self.spans.stop().await;
-        self.servers.stop().await;
-    }
-}
-
 /// Serves the public port. The worker has no public API, so there is only `/healthz`.
 fn serve_health(listener: TcpListener) -> std::io::Result<Server> {
     let app = || actix_web::App::new().route("/healthz", web::get().to(admin::healthz));
     let server = actix_web::HttpServer::new(app).workers(1).disable_signals().shutdown_timeout(1);
     Ok(server.listen(listener)?.run())
-}
-
-/// The running HTTP servers.
-struct Servers(Vec<(ServerHandle, JoinHandle<std::io::Result<()>>)>);
-
-impl Servers {
-    fn start(servers: impl IntoIterator<Item = Server>) -> Self {
-        Self(servers.into_iter().map(|server| (server.handle(), tokio::spawn(server))).collect())
-    }
-
-    async fn stop(self) {
-        for (handle, task) in self.0 {
-            handle.stop(true).await;
-            let _ = task.await;
-        }
-    }
 }

@@ -12,7 +12,7 @@ use crate::store::{self, EventKey, Row};
 use futures_util::FutureExt;
 use hooks_core::Invalid;
 use hooks_core::event::Event;
-use hooks_core::push::destination::Unusable;
+use hooks_push::destination::Unusable;
 use std::net::SocketAddr;
 use std::panic::AssertUnwindSafe;
 use std::time::{Duration, Instant};
@@ -169,7 +169,7 @@ async fn prepare(context: &Context, job: &Job) -> Result<Addressed, Halt> {
 }
 
 fn refused(error: Unusable) -> Halt {
-    use hooks_core::push::destination::Refused;
+    use hooks_push::destination::Refused;
     let text = error.to_string();
     Halt::Ended(match error {
         Unusable::Refused(Refused::Unreadable(_)) => Ended::unsent(Outcome::Unsendable, text),

@@ -4,9 +4,9 @@ use crate::outgoing::{Shape, without_query};
 use crate::signing::Signing;
 use crate::store::Picked;
 use hooks_core::config::RetrySchedule;
-use hooks_core::push::settings::Settings;
-use hooks_core::sealed::{Keyring, Place};
+use hooks_core::sealed::{Keyring, Location};
 use hooks_core::{Invalid, Secret};
+use hooks_push::settings::Settings;
 
 /// A subscription. It is read with each claim, so that every attempt uses the current URL and secrets.
 #[derive(Debug)]
@@ -51,7 +51,7 @@ fn shape(picked: &Picked, keyring: &Keyring, credentials: &[String]) -> Result<S
 
 fn secrets(picked: &Picked, keyring: &Keyring) -> Result<Vec<Secret>, Invalid> {
     let open = |sealed: &[u8], column| {
-        let place = Place { row: &picked.id, column };
+        let place = Location { row: &picked.id, column };
         keyring.open(sealed, place).map_err(|error| format!("cannot decrypt the signing secret: {error}"))
     };
     let mut secrets = vec![open(&picked.secret, "secret")?];

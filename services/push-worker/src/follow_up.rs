@@ -14,7 +14,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::mpsc;
 
-/// The type of the event about deliveries that failed for good.
+/// The type of the event about deliveries that failed permanently.
 pub const DELIVERY_FAILED: &str = "delivery.failed";
 /// The type of the event about a subscription that the worker disabled.
 pub const SUBSCRIPTION_DISABLED: &str = "subscription.disabled";

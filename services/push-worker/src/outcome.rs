@@ -70,7 +70,7 @@ pub enum Verdict {
     Delivered,
     /// Retry after this wait, counted from the end of the attempt.
     Retry(Duration, DueReason),
-    /// Failed for good, with the stored reason.
+    /// Failed permanently, with the stored reason.
     Failed(&'static str),
 }
 

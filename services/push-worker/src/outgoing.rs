@@ -3,10 +3,10 @@
 
 use crate::signing::{self, Signing};
 use hooks_core::event::{Event, Header};
-use hooks_core::push::settings::Settings;
 use hooks_core::{Invalid, Secret};
 use hooks_http1::passed_on;
 use hooks_http1::{Request, target_of};
+use hooks_push::settings::Settings;
 use hooks_verify::{Message, Signed};
 use time::OffsetDateTime;
 use url::Url;

@@ -5,9 +5,9 @@ use crate::sender::{HttpSender, Sender};
 use hooks_core::Clock;
 use hooks_core::config::PushSettings;
 use hooks_core::db::PROTOCOL_VERSION;
-use hooks_core::push::destination::{Resolver, SystemResolver};
 use hooks_core::service::Refused;
-use hooks_core::spans::Spans;
+use hooks_push::destination::{Resolver, SystemResolver};
+use hooks_spans::Spans;
 use std::fmt;
 use std::sync::Arc;
 

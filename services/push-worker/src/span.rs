@@ -2,7 +2,7 @@
 
 use crate::job::Job;
 use crate::outcome::Outcome;
-use hooks_core::spans::{Done, Place, Spans};
+use hooks_spans::{Operation, Spans, TraceContext};
 use std::time::Duration;
 use time::OffsetDateTime;
 
@@ -29,12 +29,12 @@ pub fn attempted(
         ("hooks.outcome", outcome.as_str().into()),
     ];
     attributes.extend(status.map(|status| ("http.response.status_code", i64::from(status).into())));
-    let done = Done {
+    let operation = Operation {
         name: format!("push {}", event.source),
         began: ended - duration,
         ended,
         attributes,
         failure: (outcome != Outcome::Succeeded).then_some(outcome.as_str()),
     };
-    spans.sent_on(&Place::of(&event.event_id, &event.headers), done);
+    spans.record_attempt(&TraceContext::of(&event.event_id, &event.headers), operation);
 }

@@ -10,19 +10,14 @@ use crate::watchers::{TokenUse, publish_listeners, watch_stalls, watch_tokens};
 use crate::{limits, rules};
 use actix_web::dev::ServerHandle;
 use actix_web::{App, HttpServer, middleware, web};
-use hooks_core::admin::{self, Readiness};
-use hooks_core::config::Listen;
-use hooks_core::db::{DATABASE, Pool, SCHEMA, SessionOptions, Standby, Target, pool, watch_database};
-use hooks_core::instance::Instance;
-use hooks_core::service::{self, Places, Refused, Reloaded};
-use hooks_core::shutdown::{Shutdown, ShutdownTrigger, manual};
+use hooks_core::config;
+use hooks_core::db::{SessionOptions, Standby, Target, pool};
+use hooks_core::service::{self, Addresses, Refused, Reloaded, Skeleton};
 use hooks_core::{Clock, Config};
-use std::net::{SocketAddr, TcpListener};
+use std::net::TcpListener;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::Semaphore;
-use tokio::task::JoinHandle;
-use tokio::time::timeout;
 
 /// Queue of connections that wait to be accepted. After a deploy all clients reconnect at once.
 const BACKLOG: i32 = 4096;
@@ -31,8 +26,6 @@ const OTHER_SESSIONS: u32 = 4;
 const SESSION_WAIT: Duration = Duration::from_secs(3);
 /// `TCP_USER_TIMEOUT`: the kernel closes a connection whose peer acknowledges nothing for this long.
 const USER_TIMEOUT: Duration = Duration::from_secs(60);
-/// How long the cleanup in the database may take at shutdown.
-const CLEANUP_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Values that tests replace.
 #[derive(Debug, Clone)]
@@ -60,48 +53,40 @@ impl Default for Seams {
 /// The running service.
 #[derive(Debug)]
 pub struct Running {
-    pub address: SocketAddr,
-    pub admin_address: SocketAddr,
+    pub skeleton: Skeleton,
     hub: Arc<Hub>,
     registry: Registry,
-    instance: Instance,
-    readiness: Readiness,
-    trigger: ShutdownTrigger,
-    servers: [ServerHandle; 2],
-    /// Tasks that delete their rows at shutdown.
-    tasks: Vec<JoinHandle<()>>,
+    server: ServerHandle,
 }
 
 /// Starts the service with production settings.
-pub async fn start(config: Config, places: &Places) -> Result<Running, Refused> {
-    build(config, places, Seams::default()).await
+pub async fn start(config: Config, addresses: &Addresses) -> Result<Running, Refused> {
+    build(config, addresses, Seams::default()).await
 }
 
 /// Opens the ports and serves at once. Until the database is reachable, `/readyz` reports what is missing and
 /// requests that need the database get a 503.
-pub async fn build(config: Config, places: &Places, seams: Seams) -> Result<Running, Refused> {
+pub async fn build(config: Config, addresses: &Addresses, seams: Seams) -> Result<Running, Refused> {
     let settings = hub_settings(&config, seams.ring_idle)?;
-    let (listener, address) = admin::bind("--listen", &places.listen)?;
-    let (admin_listener, admin_address) = admin::bind("--admin-listen", &places.admin)?;
 
-    let (trigger, shutdown) = manual();
     let sessions = u32::try_from(settings.catch_up_reads).unwrap_or(u32::MAX).saturating_add(OTHER_SESSIONS);
     let options = SessionOptions::service("hooks-subscribe");
     let pool = pool(&settings.target, options, sessions, SESSION_WAIT);
-    let readiness = Readiness::waiting_for(&[DATABASE, SCHEMA]);
-    let metrics = admin::metrics();
-    let standby = Target::parse_standby(config.read_database_url.as_ref())?.map(|target| {
-        Standby::new(&target, options, sessions, pool.clone()).watched(&readiness, &metrics, &shutdown)
+    let (mut skeleton, listener) =
+        Skeleton::start(config::Service::Subscribe, &config, addresses, &pool, &[])?;
+    let Skeleton { readiness, metrics, shutdown, instance, .. } = &skeleton;
+    let standby = Target::standby(&config)?.map(|target| {
+        Standby::new(&target, options, sessions, pool.clone()).watched(readiness, metrics, shutdown)
     });
-    let database = Database::new(pool.clone(), standby);
-    let counts = SubscribeMetrics::register(&metrics);
+    let database = Database::new(pool, standby);
+    let counts = SubscribeMetrics::register(metrics);
     let registry = Registry::new(counts.clone());
     let gauge = counts.held_streams.clone();
     let hub = Hub::start(settings, database.clone(), counts, shutdown.clone());
     let service = Service {
         hub: Arc::clone(&hub),
         registry: registry.clone(),
-        database,
+        database: database.clone(),
         clock: seams.clock,
         settings: config.subscribe.clone(),
         used: TokenUse::default(),
@@ -113,56 +98,26 @@ pub async fn build(config: Config, places: &Places, seams: Seams) -> Result<Runn
         },
         shutdown: shutdown.clone(),
     };
-    watch_database(pool.clone(), readiness.clone(), shutdown.clone());
-    let instance = Instance::new("subscribe", env!("CARGO_PKG_VERSION"), config.hash.clone());
-    let tasks = start_watchers(&service, &config, &instance, pool, &shutdown);
+    watch_tokens(Arc::clone(&hub), registry.clone(), database.clone(), shutdown.clone());
+    watch_stalls(registry.clone(), config.subscribe.stall_timeout, shutdown.clone());
+    let used = service.used.clone();
+    skeleton.tasks.push(publish_listeners(instance.id, registry.clone(), used, database, shutdown.clone()));
     let user_timeout = USER_TIMEOUT.max(config.subscribe.stall_timeout);
-    let public = serve(listener, service, user_timeout).map_err(cannot_serve)?;
-    let private = admin::serve(admin_listener, readiness.clone(), metrics).map_err(cannot_serve)?;
-    let servers = [public.handle(), private.handle()];
-    tokio::spawn(public);
-    tokio::spawn(private);
-    Ok(Running { address, admin_address, hub, registry, instance, readiness, trigger, servers, tasks })
+    let server = serve(listener, service, user_timeout).map_err(|error| skeleton.cannot_serve(error))?;
+    let running = Running { skeleton, hub, registry, server: server.handle() };
+    tokio::spawn(server);
+    Ok(running)
 }
 
 fn hub_settings(config: &Config, ring_idle: Duration) -> Result<HubSettings, Refused> {
-    let target = Target::parse(&config.database_url)?;
-    let listen_target = match &config.listen {
-        Listen::Same => Some(target.clone()),
-        Listen::Url(url) => {
-            Some(Target::parse(url).map_err(|error| format!("listen_database_url: {error}"))?)
-        }
-        Listen::Off => None,
-    };
     Ok(HubSettings {
         rules: rules::of(config)?,
         ring_bytes: config.subscribe.ring_bytes,
         ring_idle,
         catch_up_reads: config.subscribe.catch_up_reads,
-        target,
-        listen_target,
+        target: Target::primary(config)?,
+        listen_target: Target::for_listening(config)?,
     })
-}
-
-/// Starts the tasks that watch open streams. Returns those that clean up in the database at shutdown.
-fn start_watchers(
-    service: &Service,
-    config: &Config,
-    instance: &Instance,
-    pool: Pool,
-    shutdown: &Shutdown,
-) -> Vec<JoinHandle<()>> {
-    let (registry, database) = (&service.registry, &service.database);
-    watch_tokens(Arc::clone(&service.hub), registry.clone(), database.clone(), shutdown.clone());
-    watch_stalls(registry.clone(), config.subscribe.stall_timeout, shutdown.clone());
-    let used = service.used.clone();
-    let listeners =
-        publish_listeners(instance.id, registry.clone(), used, database.clone(), shutdown.clone());
-    vec![listeners, instance.clone().keep_alive(pool, shutdown.clone())]
-}
-
-fn cannot_serve(error: std::io::Error) -> Refused {
-    Refused(format!("the server cannot be started: {error}"))
 }
 
 fn serve(
@@ -207,12 +162,12 @@ fn serve(
 
 impl service::Running for Running {
     fn check(config: &Config) -> Result<(), Refused> {
-        Target::parse_standby(config.read_database_url.as_ref())?;
+        Target::standby(config)?;
         hub_settings(config, Duration::ZERO).map(drop)
     }
 
-    fn addresses(&self) -> (SocketAddr, SocketAddr) {
-        (self.address, self.admin_address)
+    fn skeleton(&self) -> &Skeleton {
+        &self.skeleton
     }
 
     /// Applies changes to sources; all other settings need a restart.
@@ -220,20 +175,15 @@ impl service::Running for Running {
         for gone in self.hub.set_rules(&rules::of(config)?) {
             self.registry.cut_where(Cut::SourceGone, |stream| stream.source == gone.source);
         }
-        self.instance.reconfigured(&config.hash);
         Ok(Reloaded::InPlace)
     }
 
     async fn stop(self) {
-        self.readiness.stop();
-        let [public, private] = self.servers;
-        public.pause().await;
+        self.skeleton.readiness.stop();
+        self.server.pause().await;
         self.registry.close();
-        self.trigger.stop();
-        public.stop(true).await;
-        for task in self.tasks {
-            let _ = timeout(CLEANUP_TIMEOUT, task).await;
-        }
-        private.stop(false).await;
+        self.skeleton.begin_shutdown();
+        self.server.stop(true).await;
+        self.skeleton.stop().await;
     }
 }

@@ -2,7 +2,7 @@
 //! serialised once and shared by all listeners.
 
 use crate::backfill::Missed;
-use crate::store::PushState;
+use crate::store::{PushState, Stored};
 use base64::display::Base64Display;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
@@ -93,14 +93,6 @@ struct Notice<'a> {
     body: &'static str,
     #[serde(skip_serializing_if = "Option::is_none")]
     source: Option<&'a str>,
-}
-
-/// An event from the log and the length of its body. The event's body is empty if it is longer than
-/// [`LONGEST_INLINE_BODY`].
-#[derive(Debug, Clone)]
-pub struct Stored {
-    pub event: Event,
-    pub body_bytes: i64,
 }
 
 /// Why an event is sent.

@@ -19,5 +19,6 @@ mod query;
 mod registry;
 mod routes;
 mod rules;
+mod search;
 mod socket;
 mod watchers;

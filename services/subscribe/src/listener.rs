@@ -7,7 +7,7 @@
 use crate::backfill::{Missed, Window};
 use crate::document::document;
 use crate::frame::{AHEAD_OF_LOG, KEEPALIVE, Report};
-use crate::hub::{Attached, Entry, Feed, Found, Hub, Next, Page, PageRequest, Selection, Selector};
+use crate::hub::{Attached, Entry, EntryPage, Feed, Found, Hub, Next, PageRequest, Selection, Selector};
 use crate::registry::{OpenStream, Registration};
 use crate::store::Head;
 use bytes::Bytes;
@@ -61,7 +61,7 @@ pub struct Listener {
     page: VecDeque<Arc<Entry>>,
     /// The last sequence that the page covers.
     page_end: i64,
-    reading: Option<AbortOnDropHandle<Page>>,
+    reading: Option<AbortOnDropHandle<EntryPage>>,
     selector: Option<Arc<Selector>>,
     /// The check of a large event that comes next.
     checking: Option<AbortOnDropHandle<()>>,
@@ -273,14 +273,14 @@ impl Listener {
         }
     }
 
-    fn read_page(&self, fresh_from: Option<OffsetDateTime>) -> AbortOnDropHandle<Page> {
+    fn read_page(&self, fresh_from: Option<OffsetDateTime>) -> AbortOnDropHandle<EntryPage> {
         let source = Arc::clone(&self.feed.source);
         let (after, head) = (self.cursor, self.feed.head());
         self.hub.read_page(PageRequest { source, after, head, fresh_from, resumes: self.resumes })
     }
 
     /// None: the read was interrupted. `read_next` then starts another one.
-    fn take_page(&mut self, page: Option<Page>) {
+    fn take_page(&mut self, page: Option<EntryPage>) {
         if let Some(page) = page {
             self.resumes = false;
             if let Some(gone) = page.gone {

@@ -1,14 +1,13 @@
 //! The admin port of every service: `/healthz` (the process is alive), `/readyz` (the service can work, or why not) and
 //! `/metrics` (in Prometheus' text format, or in OpenMetrics if the client prefers it).
 
-use crate::service::Refused;
 use actix_web::http::header::{Accept, Header as _};
 use actix_web::{HttpRequest, HttpResponse, web};
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
 use std::collections::BTreeMap;
-use std::net::{SocketAddr, TcpListener};
+use std::net::TcpListener;
 use std::sync::{Arc, Mutex, PoisonError};
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
@@ -118,33 +117,11 @@ impl Readiness {
 /// The metrics of a process.
 pub type Metrics = Arc<Mutex<Registry>>;
 
-pub fn metrics() -> Metrics {
-    Arc::new(Mutex::new(Registry::default()))
-}
-
 /// The conditions of `/readyz` as a metric: 1 if a condition holds, 0 if not.
 type ReadyGauge = Family<[(&'static str, &'static str); 1], Gauge>;
 
-/// Opens a port. Port 0 selects a free one. The error says what the user can do.
-pub fn bind(flag: &str, address: &str) -> Result<(TcpListener, SocketAddr), Refused> {
-    let cannot = |error: std::io::Error| {
-        let hint = match error.kind() {
-            std::io::ErrorKind::AddrInUse => "another process has this port; stop it or choose another",
-            std::io::ErrorKind::PermissionDenied => {
-                "this port requires root privileges; choose one above 1023"
-            }
-            _ => "use an address of this machine, such as 127.0.0.1:8080",
-        };
-        Refused(format!("{flag} {address} cannot be opened: {error}; {hint}"))
-    };
-    let listener = TcpListener::bind(address).map_err(cannot)?;
-    listener.set_nonblocking(true).map_err(cannot)?;
-    let bound = listener.local_addr().map_err(cannot)?;
-    Ok((listener, bound))
-}
-
 /// Serves the admin port until the returned server is stopped.
-pub fn serve(
+pub(crate) fn serve(
     listener: TcpListener,
     readiness: Readiness,
     metrics: Metrics,

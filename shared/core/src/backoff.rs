@@ -31,12 +31,6 @@ impl Reconnect {
     }
 }
 
-/// A random time in `[0, min(cap, base · 2^n))`, where `n` is the number of earlier failures.
-pub fn full_jitter(base: Duration, cap: Duration, n: u32) -> Duration {
-    let ceiling = base.saturating_mul(1u32.checked_shl(n.min(31)).unwrap_or(u32::MAX)).min(cap);
-    ceiling.mul_f64(rand::rng().random_range(0.0..1.0))
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -51,14 +45,5 @@ mod tests {
         }
         pauses.reset();
         assert!(pauses.next_pause() <= Duration::from_millis(50));
-    }
-
-    #[test]
-    fn full_jitter_never_overflows() {
-        for n in [0, 1, 9, 10, 31, 32, u32::MAX] {
-            assert!(
-                full_jitter(Duration::from_millis(100), Duration::from_secs(60), n) < Duration::from_secs(60)
-            );
-        }
     }
 }

@@ -1,8 +1,7 @@
 //! Some providers send their signing secret in a handshake. This module lets operators replace such a secret, with
 //! `hooksctl sources renew-secret` or in the inspector.
 
-use crate::db::{Session, Sql};
-use crate::sql;
+use crate::db::Session;
 use std::time::Duration;
 use time::OffsetDateTime;
 
@@ -10,10 +9,9 @@ use time::OffsetDateTime;
 /// first controls the source.
 const RENEWABLE: Duration = Duration::from_secs(600);
 
-const RENEW_SECRET: Sql = sql!("captured/renew_secret.sql");
-
-/// All statements. Each service that runs them has a test that prepares them as its role.
-pub const STATEMENTS: &[Sql] = &[RENEW_SECRET];
+crate::statements! {
+    RENEW_SECRET = include_str!("captured/renew_secret.sql");
+}
 
 /// Allows the next handshake of a source to replace its secret, and returns until when. Returns None if the source has
 /// no secret yet, because the first handshake is always accepted.

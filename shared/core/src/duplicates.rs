@@ -1,19 +1,15 @@
 //! Duplicates of stored events, as ingest recorded them (`record_duplicate` in the schema).
 
-use crate::db::{FromRow, Session, Sql};
+use crate::db::{FromRow, Session};
 use serde::{Serialize, Serializer};
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 use utoipa::ToSchema;
 
-/// Reads the duplicates of sequence $2 of source $1.
-const OF_EVENT: Sql = Sql::new(
-    "of_event",
-    "select count, latest, redelivered_at from duplicates where source = $1 and sequence = $2",
-);
-
-/// All statements. Each service that runs them has a test that prepares them as its role.
-pub const STATEMENTS: &[Sql] = &[OF_EVENT];
+crate::statements! {
+    /// Reads the duplicates of sequence $2 of source $1.
+    OF_EVENT = "select count, latest, redelivered_at from duplicates where source = $1 and sequence = $2";
+}
 
 /// Duplicates of an event.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, ToSchema, FromRow)]

@@ -34,17 +34,12 @@ pub struct Event {
 }
 
 impl Event {
-    /// The columns that [`FromRow`] needs.
-    pub const COLUMNS: &'static str = "source, sequence, received_at, event_id, delivery_id, event_type, \
-        provider_timestamp, method, target, headers, exact, remote_addr, body, body_sha256";
-
     /// The id that clients see as the delivery id: the provider's or, if there is none, the relay's.
     pub fn delivery_id(&self) -> &str {
         self.provider_id.as_deref().unwrap_or(&self.event_id)
     }
 }
 
-/// Requires the columns in [`Event::COLUMNS`].
 impl FromRow for Event {
     fn from_row(row: &Row) -> Self {
         Self::try_from_row(row).expect("the columns of an event")

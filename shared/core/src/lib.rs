@@ -10,17 +10,15 @@ pub mod db;
 pub mod dev;
 pub mod duplicates;
 pub mod event;
+pub mod event_days;
 pub mod ids;
-pub mod instance;
 pub mod invite;
 pub mod logging;
 pub mod name;
-pub mod push;
 pub mod remote;
 pub mod sealed;
 pub mod service;
 pub mod shutdown;
-pub mod spans;
 pub mod tls;
 pub mod token;
 

@@ -8,7 +8,7 @@ const LONGEST: usize = 200;
 /// Whether a character is invisible but can change how the text around it looks: control characters, line and paragraph
 /// separators, direction marks (Unicode UAX #9, section 2), and spaces without width. Joiners are allowed, because some
 /// scripts need them.
-pub fn is_steering(c: char) -> bool {
+pub fn is_invisible(c: char) -> bool {
     c.is_control()
         || matches!(c,
             '\u{061c}' | '\u{200b}' | '\u{200e}' | '\u{200f}' | '\u{2028}'..='\u{202e}'
@@ -17,7 +17,7 @@ pub fn is_steering(c: char) -> bool {
 
 /// Rejects text with invisible characters. The error continues a sentence that begins with the name of the field.
 pub fn check_text(text: &str) -> Result<(), Invalid> {
-    match text.chars().find(|c| is_steering(*c)) {
+    match text.chars().find(|c| is_invisible(*c)) {
         None => Ok(()),
         Some(c) => Err(format!("contains the invisible character U+{:04X}: remove it", u32::from(c)).into()),
     }

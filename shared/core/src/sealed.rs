@@ -29,7 +29,7 @@ pub struct Keyring(Arc<Vec<(String, Aes256Gcm)>>);
 
 /// The row and column of an encrypted value.
 #[derive(Debug, Clone, Copy)]
-pub struct Place<'a> {
+pub struct Location<'a> {
     pub row: &'a str,
     pub column: &'a str,
 }
@@ -113,7 +113,7 @@ impl Keyring {
     }
 
     /// Encrypts a secret with the first key.
-    pub fn seal(&self, secret: &Secret, place: Place<'_>) -> Vec<u8> {
+    pub fn seal(&self, secret: &Secret, place: Location<'_>) -> Vec<u8> {
         let (id, cipher) = &self.0[0];
         let mut nonce = [0u8; NONCE];
         rand::rng().fill_bytes(&mut nonce);
@@ -130,7 +130,7 @@ impl Keyring {
     }
 
     /// Decrypts a value.
-    pub fn open(&self, sealed: &[u8], place: Place<'_>) -> Result<Secret, OpenError> {
+    pub fn open(&self, sealed: &[u8], place: Location<'_>) -> Result<Secret, OpenError> {
         let (id, rest) = split(sealed).ok_or(OpenError::Malformed)?;
         let (nonce, text) = rest.split_first_chunk::<NONCE>().ok_or(OpenError::Malformed)?;
         let (_, cipher) = self
@@ -157,7 +157,7 @@ fn split(sealed: &[u8]) -> Option<(&str, &[u8])> {
     Some((std::str::from_utf8(id).ok()?, rest))
 }
 
-impl<'a> Place<'a> {
+impl<'a> Location<'a> {
     /// The place of the secret that a provider sent in a handshake.
     pub fn captured(source: &'a str) -> Self {
         Self { row: source, column: "captured_secrets.sealed" }
@@ -178,11 +178,11 @@ impl<'a> Place<'a> {
 mod tests {
     use super::*;
 
-    fn opened(keyring: &Keyring, sealed: &[u8], place: Place<'_>) -> Result<String, OpenError> {
+    fn opened(keyring: &Keyring, sealed: &[u8], place: Location<'_>) -> Result<String, OpenError> {
         keyring.open(sealed, place).map(|secret| secret.expose_secret().to_owned())
     }
 
-    const HERE: Place<'_> = Place { row: "sub_1", column: "secret" };
+    const HERE: Location<'_> = Location { row: "sub_1", column: "secret" };
 
     fn keys(pairs: &[&str]) -> Keyring {
         Keyring::parse(&Secret::from(pairs.join(","))).expect("good keys")
@@ -194,7 +194,7 @@ mod tests {
         let ring = keys(&[one.expose_secret()]);
         let sealed = ring.seal(&Secret::from("s3cret"), HERE);
         assert_eq!(opened(&ring, &sealed, HERE), Ok("s3cret".to_owned()));
-        for place in [Place { row: "sub_2", ..HERE }, Place { column: "previous_secret", ..HERE }] {
+        for place in [Location { row: "sub_2", ..HERE }, Location { column: "previous_secret", ..HERE }] {
             assert_eq!(opened(&ring, &sealed, place), Err(OpenError::Refused));
         }
         assert_eq!(

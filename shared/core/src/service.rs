@@ -1,15 +1,19 @@
 //! The command line of the services, and their common `main`.
 
 mod healthcheck;
+mod instance;
 pub mod production;
+mod refused;
+mod skeleton;
 
-pub use healthcheck::Health;
+pub use refused::Refused;
+pub use skeleton::{Addresses, Skeleton};
 
 use crate::config::{self, Config, Service};
-use crate::{Invalid, shutdown};
+use crate::shutdown;
 use clap::{CommandFactory as _, FromArgMatches as _, Parser};
+use healthcheck::Health;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
-use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::process::ExitCode;
 use tokio::signal::unix::{SignalKind, signal};
@@ -54,37 +58,6 @@ impl Service {
     }
 }
 
-/// The addresses on which a service listens.
-#[derive(Debug, Clone)]
-pub struct Places {
-    pub listen: String,
-    pub admin: String,
-}
-
-impl Places {
-    /// Free ports on loopback.
-    pub fn free() -> Self {
-        Self { listen: "127.0.0.1:0".to_owned(), admin: "127.0.0.1:0".to_owned() }
-    }
-}
-
-/// Why a service cannot start or cannot use a configuration. The text is shown to the user.
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("{0}")]
-pub struct Refused(pub String);
-
-impl<T: Into<String>> From<T> for Refused {
-    fn from(reason: T) -> Self {
-        Self(reason.into())
-    }
-}
-
-impl From<Invalid> for Refused {
-    fn from(Invalid(reason): Invalid) -> Self {
-        Self(reason)
-    }
-}
-
 /// How a changed configuration was applied.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Reloaded {
@@ -98,11 +71,14 @@ pub enum Reloaded {
 // Only `run` uses the futures, on a single task, so they need not be `Send`.
 #[allow(async_fn_in_trait)]
 pub trait Running: Sized {
-    /// Rejects a configuration with which the service cannot start.
+    /// Rejects a configuration with which the service cannot start. A reload stops the running service once this
+    /// check has passed, so it must find every fault that the start would find.
     fn check(config: &Config) -> Result<(), Refused>;
-    /// The addresses of the service and of its admin port.
-    fn addresses(&self) -> (SocketAddr, SocketAddr);
-    async fn reload(&self, config: &Config) -> Result<Reloaded, Refused>;
+    fn skeleton(&self) -> &Skeleton;
+    /// Applies a changed configuration, if the service can do that while it runs.
+    async fn reload(&self, _config: &Config) -> Result<Reloaded, Refused> {
+        Ok(Reloaded::NeedsStart)
+    }
     /// Reports that the service is not ready, accepts no new work, finishes open work, and stops.
     async fn stop(self);
 }
@@ -111,7 +87,7 @@ pub trait Running: Sized {
 pub async fn run<R: Running>(
     service: Service,
     about: &'static str,
-    start: impl AsyncFn(Config, &Places) -> Result<R, Refused>,
+    start: impl AsyncFn(Config, &Addresses) -> Result<R, Refused>,
 ) -> ExitCode {
     let command = ServiceArgs::command().name(service.program()).about(about);
     let args = ServiceArgs::from_arg_matches(&command.get_matches()).unwrap_or_else(|error| error.exit());
@@ -127,15 +103,15 @@ pub async fn run<R: Running>(
 async fn serve<R: Running>(
     service: Service,
     args: &ServiceArgs,
-    start: impl AsyncFn(Config, &Places) -> Result<R, Refused>,
+    start: impl AsyncFn(Config, &Addresses) -> Result<R, Refused>,
 ) -> Result<(), Refused> {
     let ports = service.ports();
-    let mut places = Places {
+    let mut addresses = Addresses {
         listen: args.listen.clone().unwrap_or_else(|| ports.listen.to_owned()),
         admin: args.admin_listen.clone().unwrap_or_else(|| ports.admin.to_owned()),
     };
     if let Some(health) = args.healthcheck {
-        return healthcheck::ask(&places.admin, health);
+        return healthcheck::ask(&addresses.admin, health);
     }
     production::check()?;
     crate::logging::start(service.name());
@@ -156,7 +132,7 @@ async fn serve<R: Running>(
     let signals = |error: std::io::Error| Refused(format!("cannot install signal handlers: {error}"));
     let stopping = shutdown::on_signals().map_err(signals)?;
     let mut changed = signal(SignalKind::hangup()).map_err(signals)?;
-    let mut running = start(config, &places).await?;
+    let mut running = start(config, &addresses).await?;
     announce(&running);
     loop {
         tokio::select! {
@@ -171,13 +147,16 @@ async fn serve<R: Running>(
             }
         };
         match running.reload(&config).await {
-            Ok(Reloaded::InPlace) => log::info!(config_hash = config.hash; "configuration read again"),
+            Ok(Reloaded::InPlace) => {
+                running.skeleton().instance.reconfigured(&config.hash);
+                log::info!(config_hash = config.hash; "configuration read again");
+            }
             Ok(Reloaded::NeedsStart) => {
                 log::info!(config_hash = config.hash; "starting again with the changed configuration");
-                let (listen, admin) = running.addresses();
-                places = Places { listen: listen.to_string(), admin: admin.to_string() };
+                let Skeleton { address, admin_address, .. } = running.skeleton();
+                addresses = Addresses { listen: address.to_string(), admin: admin_address.to_string() };
                 running.stop().await;
-                running = start(config, &places).await?;
+                running = start(config, &addresses).await?;
                 announce(&running);
             }
             Err(reason) => log::error!("the changed configuration is not used: {reason}"),
@@ -189,8 +168,8 @@ async fn serve<R: Running>(
 
 /// Logs the addresses of the service. Scripts read this line.
 fn announce(running: &impl Running) {
-    let (listen, admin) = running.addresses();
-    log::info!(address:% = listen, admin:% = admin; "listening");
+    let Skeleton { address, admin_address, .. } = running.skeleton();
+    log::info!(address:%, admin:% = admin_address; "listening");
 }
 
 /// Raises the soft limit of open file descriptors to the hard limit and returns it. With the usual soft limit of 1024,

@@ -1,4 +1,4 @@
-//! A check of certificates that accepts more than the ordinary one.
+//! A certificate verifier that can accept certificates which standard verification rejects.
 
 use rustls::client::WebPkiServerVerifier;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
@@ -8,10 +8,10 @@ use rustls::{DigitallySignedStruct, Error, SignatureScheme};
 use std::fmt;
 use std::sync::Arc;
 
-/// Says whether a certificate is good although the ordinary check found this error.
+/// Decides whether to accept a certificate despite this verification error.
 pub type Accepts = Box<dyn Fn(&CertificateDer<'_>, &Error) -> bool + Send + Sync>;
 
-/// Whoever answers must still prove that they have the certificate's key.
+/// The server must still prove that it has the certificate's key.
 pub struct Lenient {
     /// None accepts every certificate.
     pub ordinary: Option<(Arc<WebPkiServerVerifier>, Accepts)>,

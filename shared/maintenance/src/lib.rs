@@ -67,7 +67,7 @@ impl Settings {
 
 /// The result of a run.
 #[derive(Debug)]
-pub enum Outcome {
+pub enum RunResult {
     Done(Report),
     /// Another process is running maintenance, so there is nothing to do.
     Busy,
@@ -112,15 +112,15 @@ async fn become_owner(session: &Session) -> Result<(), Error> {
 }
 
 /// Runs all maintenance once, on a connection from [`open`].
-pub async fn run_once(session: &Session, settings: &Settings) -> Result<Outcome, Error> {
+pub async fn run_once(session: &Session, settings: &Settings) -> Result<RunResult, Error> {
     let locked: bool = session.query_one("select pg_try_advisory_lock($1)", &[&LOCK]).await?.get(0);
     if !locked {
-        return Ok(Outcome::Busy);
+        return Ok(RunResult::Busy);
     }
     let done = run_locked(session, settings).await;
     // If this fails, the session is broken, and PostgreSQL releases the lock when it ends.
     let _ = session.execute("select pg_advisory_unlock($1)", &[&LOCK]).await;
-    Ok(Outcome::Done(done?))
+    Ok(RunResult::Done(done?))
 }
 
 async fn run_locked(session: &Session, settings: &Settings) -> Result<Report, Error> {

@@ -6,9 +6,10 @@
 
 use super::report::Report;
 use super::{Error, statements};
+use hooks_core::day::Day;
 use hooks_core::db::{Failure, FromRow, Session, failure_of};
 use std::time::Duration;
-use time::{Date, OffsetDateTime, PrimitiveDateTime, Time};
+use time::{Date, OffsetDateTime};
 
 /// How often to try for a lock before leaving the work to the next run.
 const MAX_TRIES: u32 = 5;
@@ -23,17 +24,17 @@ pub struct Partition {
 
 impl Partition {
     pub fn name(&self) -> String {
-        format!("events_{:04}{:02}{:02}", self.day.year(), u8::from(self.day.month()), self.day.day())
+        Day(self.day).partition()
     }
 
     /// Start of the day, inclusive.
     pub fn lower(&self) -> OffsetDateTime {
-        PrimitiveDateTime::new(self.day, Time::MIDNIGHT).assume_utc()
+        Day(self.day).start()
     }
 
     /// End of the day, exclusive.
     pub fn upper(&self) -> OffsetDateTime {
-        self.lower() + time::Duration::DAY
+        Day(self.day).end()
     }
 }
 
@@ -168,8 +169,7 @@ impl LockRetries {
         if self.0 == MAX_TRIES {
             return Ok(Some(Step::Locked));
         }
-        let pause =
-            hooks_core::backoff::full_jitter(Duration::from_millis(100), Duration::from_secs(1), self.0);
+        let pause = Duration::from_millis(rand::random_range(0..1000.min(100 << self.0)));
         tokio::time::sleep(pause).await;
         Ok(None)
     }

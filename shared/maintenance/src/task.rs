@@ -1,6 +1,6 @@
 //! Runs maintenance in the background of a push-worker: at start, then hourly.
 
-use super::{Error, Outcome, Report, Settings, open, run_once};
+use super::{Error, Report, RunResult, Settings, open, run_once};
 use hooks_core::admin::Readiness;
 use hooks_core::db::Target;
 use hooks_core::shutdown::Shutdown;
@@ -25,12 +25,12 @@ pub fn spawn(
         let mut first = true;
         loop {
             let pause = match run(&target, &settings).await {
-                Ok(Outcome::Done(report)) => {
+                Ok(RunResult::Done(report)) => {
                     readiness.note(CONDITION, None);
                     log_report(&report);
                     INTERVAL
                 }
-                Ok(Outcome::Busy) => {
+                Ok(RunResult::Busy) => {
                     readiness.note(CONDITION, None);
                     INTERVAL
                 }
@@ -64,7 +64,7 @@ fn log_report(report: &Report) {
     }
 }
 
-async fn run(target: &Target, settings: &Settings) -> Result<Outcome, Error> {
+async fn run(target: &Target, settings: &Settings) -> Result<RunResult, Error> {
     let session = open(target).await?;
     run_once(&session, settings).await
 }

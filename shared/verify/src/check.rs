@@ -3,11 +3,11 @@
 use super::address::Address;
 use super::fields::Fields;
 use super::key::KeySpec;
+use super::key_store::Wanted;
+use super::message::{Message, Signed};
 use super::request::View;
 use super::settings::Settings;
-use super::signing::{Message, Signed};
 use super::source::Source;
-use super::store::Wanted;
 use super::timestamp::{Limits, Unit};
 use super::verdict::{Refusal, Verdict};
 use crate::{Invalid, Secret};

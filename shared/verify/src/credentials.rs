@@ -14,16 +14,16 @@ const ALWAYS: [&str; 4] = ["authorization", "proxy-authorization", "cookie", "se
 const SECRET_WORDS: [&str; 6] = ["token", "secret", "password", "api-key", "apikey", "api_key"];
 
 /// Whether a header's name alone shows that its value is a credential.
-pub fn is_telling_header(name: &str) -> bool {
+pub fn is_sensitive_header(name: &str) -> bool {
     ALWAYS.iter().any(|known| name.eq_ignore_ascii_case(known)) || is_telling(name)
 }
 
-/// As [`is_telling_header`], for a query parameter.
-pub fn is_telling_parameter(name: &str) -> bool {
+/// As [`is_sensitive_header`], for a query parameter.
+pub fn is_sensitive_parameter(name: &str) -> bool {
     name.eq_ignore_ascii_case("key") || is_telling(name)
 }
 
-/// As [`is_telling_header`], for a field of the body.
+/// As [`is_sensitive_header`], for a field of the body.
 pub(super) fn is_telling(name: &str) -> bool {
     let lower = name.to_ascii_lowercase();
     SECRET_WORDS.iter().any(|part| lower.contains(part))

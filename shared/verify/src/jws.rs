@@ -2,13 +2,13 @@
 
 use super::check::{Check, Context, Cover, TimeFrom};
 use super::encoding::Encoding;
+use super::jwk::Jwk;
 use super::key::{KeyEncoding, KeySpec};
-use super::keys::Jwk;
+use super::key_store::{KeyStore, PlaidAccount, Wanted};
 use super::mac::{Hash, MacKey};
+use super::message::{Message, Signed, first};
 use super::request::View;
-use super::signing::{Message, Signed, first};
 use super::source::{self, Source};
-use super::store::{KeyStore, PlaidAccount, Wanted};
 use super::timestamp::Unit;
 use super::verdict::{Reason, Refusal};
 use crate::{Invalid, Secret};

@@ -13,18 +13,20 @@ mod basic;
 mod certificate;
 mod challenge;
 mod check;
+mod check_signature;
 mod credentials;
 pub mod doctor;
 mod encoding;
 mod fields;
-mod filter;
 mod form;
 mod json;
+mod jwk;
 mod jws;
 mod key;
-mod keys;
+mod key_store;
 mod mac;
 pub mod mask;
+mod message;
 mod plan;
 mod presets;
 mod recorded;
@@ -32,34 +34,32 @@ mod request;
 mod respond;
 mod scheme;
 mod settings;
-mod signature;
-mod signed;
+mod signature_header;
 mod signer;
-mod signing;
 mod source;
 mod special;
-mod store;
 mod template;
 mod timestamp;
 mod token;
+mod transform;
 mod verdict;
 mod verifier;
 
 pub use answers::Ack;
 pub use certificate::Certificate;
 pub use credentials::{
-    credential_headers, credential_parameters, credentials, is_telling_header, is_telling_parameter,
+    credential_headers, credential_parameters, credentials, is_sensitive_header, is_sensitive_parameter,
 };
+pub use key_store::{Fetch, FetchError, FetchRequest, Fetched, KeyStore, PlaidAccount, Wanted};
+pub use message::{Message, Signed};
 pub use presets::{Preset, preset, presets, unknown_preset};
 pub use recorded::{Parts, Recorded};
 pub use request::Request;
 pub use secrecy::{ExposeSecret, SecretString as Secret};
 pub use settings::{Fault, Settings};
 pub use signer::{Signer, carries_several};
-pub use signing::{Message, Signed};
-pub use store::{Fetch, FetchError, FetchRequest, Fetched, KeyStore, PlaidAccount, Wanted};
-pub use verdict::{ChallengeAnswer, Dedupe, Reason, Refusal, Repeats, Verdict, Verified};
-pub use verifier::{Compiled, Summary, Verifier, max_age, public_address};
+pub use verdict::{ChallengeAnswer, Dedupe, Reason, Refusal, Repeats, Summary, Verdict, Verified};
+pub use verifier::{Compiled, Verifier, max_age, public_address};
 
 /// Why a setting, a key or a text cannot be used.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]

@@ -4,14 +4,13 @@ use super::address::Address;
 use super::challenge::{self, Challenge};
 use super::check::{Check, Context, TimeFrom, TimeRule};
 use super::fields::Fields;
+use super::message::{Message, Signed};
 use super::request::{View, media_type};
 use super::settings::Settings;
-use super::signing::{Message, Signed};
 use super::source::{self, Source};
 use super::timestamp::{self, Limits, Unit};
-use super::verdict::{Dedupe, Reason, Refusal, Repeats, Verdict, Verified, id_text, type_text};
-use super::verifier::Summary;
-use super::{basic, jws, signed, special, token};
+use super::verdict::{Dedupe, Reason, Refusal, Repeats, Summary, Verdict, Verified, id_text, type_text};
+use super::{basic, check_signature, jws, special, token};
 use crate::{Invalid, Secret};
 use serde_json::{Map, Value};
 use time::{Duration, OffsetDateTime};
@@ -199,7 +198,7 @@ fn check(context: &Context<'_>) -> Option<Box<dyn Check>> {
         return None;
     };
     match kind {
-        "hmac" | "hash" | "ed25519" | "ecdsa_p256_sha256" => signed::compile(context, kind),
+        "hmac" | "hash" | "ed25519" | "ecdsa_p256_sha256" => check_signature::compile(context, kind),
         "jws" => jws::compile(context),
         "token" => token::compile(context),
         "basic" => basic::compile(context),

@@ -2,10 +2,10 @@
 //! receivers accept.
 
 use super::fields::Report;
+use super::message::{Message, Signed};
 use super::plan::{self, Table};
 use super::scheme::{self, Scheme};
 use super::settings::{Fault, Settings};
-use super::signing::{Message, Signed};
 use crate::{Invalid, Secret};
 use serde_json::Value;
 

@@ -2,10 +2,10 @@
 //! by one instead of joining them. Placeholders inside filled-in values have no effect.
 
 use super::address::{self, Address};
-use super::filter;
 use super::mac::Sink;
 use super::request::View;
 use super::source::Source;
+use super::transform;
 use super::verdict::Refusal;
 use crate::Invalid;
 use std::borrow::Cow;
@@ -76,11 +76,11 @@ impl Template {
             match piece {
                 Piece::Literal(bytes) => sink(bytes),
                 Piece::Body => sink(request.body),
-                Piece::BodyEscaped => sink(&filter::escape_unicode(request.body)),
+                Piece::BodyEscaped => sink(&transform::escape_unicode(request.body)),
                 Piece::Timestamp => sink(fill.timestamp.as_deref().unwrap_or_default()),
                 Piece::Id => sink(fill.id.as_deref().unwrap_or_default()),
                 Piece::Url => sink(url().as_bytes()),
-                Piece::UrlDecoded => sink(filter::hubspot_decode(&url()).as_bytes()),
+                Piece::UrlDecoded => sink(transform::hubspot_decode(&url()).as_bytes()),
                 Piece::Path => sink(address::path_of(&url()).as_bytes()),
                 Piece::Method => sink(request.method.as_bytes()),
                 Piece::Secret => sink(secret),

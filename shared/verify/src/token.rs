@@ -3,8 +3,8 @@
 use super::algorithm::equal;
 use super::check::{Check, Context, Cover};
 use super::key::KeySpec;
+use super::message::{Message, Signed, first};
 use super::request::View;
-use super::signing::{Message, Signed, first};
 use super::source::{self, Source};
 use super::verdict::Refusal;
 use crate::Invalid;

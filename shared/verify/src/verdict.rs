@@ -70,7 +70,7 @@ pub enum Dedupe {
     Ids(Vec<String>),
     /// SHA-256 of the signed content, which includes a timestamp.
     SignedContent([u8; 32]),
-    /// Only the body. A duplicate cannot be told from a second event with the same body.
+    /// Only the body. A duplicate looks like a second event with the same body.
     Body,
 }
 
@@ -202,4 +202,27 @@ pub(super) fn type_text(bytes: &[u8]) -> Option<String> {
     let mut text = String::from_utf8_lossy(bytes).replace(char::is_control, "");
     text.truncate(text.floor_char_boundary(MAX_TEXT));
     (!text.is_empty()).then_some(text)
+}
+
+/// Describes to people what one alternative of a verifier covers.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Summary {
+    /// One line on what is compared and where it is read from.
+    pub what: String,
+    /// Whether the body is protected, by this alternative or by another check that must also succeed.
+    pub body_protected: bool,
+    /// As `body_protected`, for the timestamp.
+    pub time_protected: bool,
+    /// As `body_protected`, for a limit on the age.
+    pub age_protected: bool,
+    /// The maximum age in seconds. `None` if there is no limit or no timestamp.
+    pub max_age: Option<i64>,
+    /// The sources of the id for deduplication, as written in the configuration.
+    pub id: Vec<String>,
+    /// The event type's sources, if events with the same id but different types are different events.
+    pub id_event_type: Vec<String>,
+    /// How to treat another request with the same id.
+    pub repeats: Repeats,
+    /// The kinds of handshake that are answered.
+    pub handshakes: Vec<&'static str>,
 }

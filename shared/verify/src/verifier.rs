@@ -2,12 +2,12 @@
 
 use super::answers::{self, Ack};
 use super::fields::{Fields, Report};
+use super::key_store::Wanted;
 use super::plan::{self, Table, Tree};
 use super::request::{Request, View};
 use super::scheme::{self, Scheme};
 use super::settings::{Fault, Settings};
-use super::store::Wanted;
-use super::verdict::{Reason, Refusal, Repeats, Verdict};
+use super::verdict::{Reason, Refusal, Summary, Verdict};
 use std::time::Duration;
 use time::OffsetDateTime;
 
@@ -26,29 +26,6 @@ pub struct Verifier {
 pub struct Compiled {
     pub verifier: Verifier,
     pub warnings: Vec<String>,
-}
-
-/// Describes to people what one alternative of a verifier covers.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Summary {
-    /// One line on what is compared and where it is read from.
-    pub what: String,
-    /// Whether the body is protected, by this alternative or by another check that must also succeed.
-    pub body_protected: bool,
-    /// As `body_protected`, for the timestamp.
-    pub time_protected: bool,
-    /// As `body_protected`, for a limit on the age.
-    pub age_protected: bool,
-    /// The maximum age in seconds. `None` if there is no limit or no timestamp.
-    pub max_age: Option<i64>,
-    /// The sources of the id for deduplication, as written in the configuration.
-    pub id: Vec<String>,
-    /// The event type's sources, if events with the same id but different types are different events.
-    pub id_event_type: Vec<String>,
-    /// How to treat another request with the same id.
-    pub repeats: Repeats,
-    /// The kinds of handshake that are answered.
-    pub handshakes: Vec<&'static str>,
 }
 
 impl Verifier {

@@ -10,6 +10,8 @@ const CORE: &str = "hooks-core";
 /// The shared crates that do not depend on each other.
 const INDEPENDENT: [&str; 4] = [CORE, "hooks-filter", "hooks-http1", "hooks-verify"];
 const MAINTENANCE: &str = "hooks-maintenance";
+/// The shared crates that build on the independent ones. Only services import them.
+const DEPENDENT: [&str; 3] = [MAINTENANCE, "hooks-push", "hooks-spans"];
 const KIT: &str = "hooks-testkit";
 /// Packages that contain only tests.
 const TESTS: [&str; 4] = ["hooks-suite", "hooks-bench", "hooks-fuzz", "hooks-containers"];
@@ -31,7 +33,9 @@ fn forbidden(metadata: &Value) -> Vec<String> {
                 _ if from == KIT => !ours.contains(&to),
                 KIT => is_test,
                 _ if INDEPENDENT.contains(&to) => is_test || !INDEPENDENT.contains(&from),
-                MAINTENANCE => is_test || !INDEPENDENT.contains(&from),
+                _ if DEPENDENT.contains(&to) => {
+                    is_test || !(INDEPENDENT.contains(&from) || DEPENDENT.contains(&from))
+                }
                 // The worker's tests also run the operators' actions, which affect the same deliveries.
                 "hooks-inspector" => from == "hooks-push-worker" && kind == "dev",
                 _ => !ours.contains(&to),
@@ -78,7 +82,7 @@ fn forbidden_dependencies_are_found() {
         package("hooks-verify", &[(CORE, None), (KIT, Some("dev"))]),
         package("hooks-http1", &[(MAINTENANCE, None)]),
         package("hooks-filter", &[(CORE, None), ("hooks-verify", None)]),
-        package(MAINTENANCE, &[(CORE, None)]),
+        package(MAINTENANCE, &[(CORE, None), ("hooks-push", None)]),
         package("hooks-ingest", &[(CORE, None), (KIT, None)]),
         package("hooks-subscribe", &[(CORE, None), (KIT, Some("dev")), ("hooks-ingest", Some("dev"))]),
         package("hooks-inspector", &[("hooks-verify", None)]),
@@ -95,6 +99,7 @@ fn forbidden_dependencies_are_found() {
             "hooks-http1 -> hooks-maintenance (normal)",
             "hooks-filter -> hooks-core (normal)",
             "hooks-filter -> hooks-verify (normal)",
+            "hooks-maintenance -> hooks-push (normal)",
             "hooks-ingest -> hooks-testkit (normal)",
             "hooks-subscribe -> hooks-ingest (dev)",
             "hooks-push-worker -> hooks-inspector (normal)",
@@ -105,15 +110,16 @@ fn forbidden_dependencies_are_found() {
     );
 }
 
-/// The contents of all Rust files below `folder`.
+/// The contents of all Rust files below `folder`, without their tests.
 fn sources(folder: &Path) -> String {
     let mut text = String::new();
     for entry in std::fs::read_dir(folder).unwrap_or_else(|error| panic!("{}: {error}", folder.display())) {
         let path = entry.expect("an entry").path();
         if path.is_dir() {
             text += &sources(&path);
-        } else if path.extension().is_some_and(|kind| kind == "rs") {
-            text += &std::fs::read_to_string(&path).expect("a source file");
+        } else if path.extension().is_some_and(|kind| kind == "rs") && !path.ends_with("tests.rs") {
+            let file = std::fs::read_to_string(&path).expect("a source file");
+            text += file.split("#[cfg(test)]\nmod tests {").next().unwrap_or_default();
         }
     }
     text
@@ -155,4 +161,11 @@ fn every_core_module_is_used_by_two_services_or_the_core() {
         })
         .collect();
     assert_eq!(misplaced, Vec::<&str>::new());
+}
+
+/// Every service compiles all of the core, and every maintainer has to know it (ADR 9).
+#[test]
+fn core_stays_small() {
+    let lines = sources(&root().join("shared/core/src")).lines().count();
+    assert!(lines <= 5_000, "hooks-core has {lines} lines: move code to the services that use it");
 }

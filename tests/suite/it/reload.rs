@@ -29,3 +29,19 @@ async fn inspector_and_push_worker_restart_with_a_changed_configuration() {
     })
     .await;
 }
+
+/// A restart stops the running service first, so a fault that only the start finds would end the process.
+#[tokio::test]
+async fn reload_with_an_unusable_url_leaves_the_service_running() {
+    let relay = PushRelay::start("drain: 2s", &["http://127.0.0.1:9/"], &[]).await;
+    for (service, setting, key) in [
+        (&relay.inspector, "listen_database_url: nonsense", "listen_database_url"),
+        (&relay.worker, "listen_database_url: nonsense", "listen_database_url"),
+        (&relay.worker, "push: {proxy: nonsense}", "push.proxy"),
+    ] {
+        relay.config.rewrite(&format!("{setting}\n{SOURCES}"));
+        service.signal(Signal::Hup);
+        service.wait_log(&format!("the changed configuration is not used: {key}"), PATIENCE).await;
+        service.wait_ready(PATIENCE).await;
+    }
+}

@@ -1,4 +1,4 @@
-//! What the last attempt of a delivery says, for commands that show it in passing.
+//! Summarises the last attempt of a delivery in a few words.
 
 use crate::output::fields::text;
 use serde_json::Value;

@@ -14,7 +14,7 @@ use crate::server::{Endpoint, EventPage, Pages, Query};
 use crate::stream::{BodyOf, Message};
 use anyhow::Result;
 use hooks_core::event::Header;
-use hooks_verify::is_telling_header;
+use hooks_verify::is_sensitive_header;
 use serde_json::Value;
 use std::borrow::Cow;
 
@@ -268,7 +268,7 @@ async fn show_text(endpoint: &Endpoint, event: &EventName, message: &Message) ->
     line("")?;
     let header = |(name, value): &Header| {
         let [name, value] = [name, value].map(|bytes| printable(&String::from_utf8_lossy(bytes)));
-        let value = if is_telling_header(&name) { "***" } else { &value };
+        let value = if is_sensitive_header(&name) { "***" } else { &value };
         format!("{} {value}", paint.paint(Colour::Faint, &format!("{name}:")))
     };
     let mut lines: Vec<String> = message.headers.iter().map(header).collect();

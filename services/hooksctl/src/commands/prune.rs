@@ -5,7 +5,7 @@ use crate::options::Global;
 use crate::output::line;
 use anyhow::Result;
 use hooks_core::config::{self, Service};
-use hooks_maintenance::{Error, Outcome, Settings};
+use hooks_maintenance::{Error, RunResult, Settings};
 use std::path::PathBuf;
 
 /// Delete expired data now, as the push-workers do every hour
@@ -28,13 +28,13 @@ pub async fn run(global: &Global, args: Args) -> Result<()> {
     let settings = Settings::from(&config);
     let outcome = hooks_maintenance::run_once(&session, &settings).await;
     match outcome.map_err(|error| explained(&target.describe(), error))? {
-        Outcome::Busy => Err(Failed(
+        RunResult::Busy => Err(Failed(
             "maintenance runs somewhere else at this moment, on a push-worker or in another prune; \
              look again in a minute"
                 .to_owned(),
         )
         .into()),
-        Outcome::Done(report) if global.json => {
+        RunResult::Done(report) if global.json => {
             let shown = serde_json::json!({
                 "partitions_made": report.partitions_made.len(),
                 "partitions_dropped": report.partitions_dropped.len(),
@@ -47,7 +47,7 @@ pub async fn run(global: &Global, args: Args) -> Result<()> {
             });
             line(&shown.to_string())
         }
-        Outcome::Done(report) => line(&report.to_string()),
+        RunResult::Done(report) => line(&report.to_string()),
     }
 }
 

@@ -6,7 +6,7 @@ use crate::output::{line, note};
 use crate::store;
 use anyhow::Result;
 use hooks_core::db::{Session, SessionOptions};
-use hooks_core::sealed::{Keyring, OpenError, Place};
+use hooks_core::sealed::{Keyring, Location, OpenError};
 use serde_json::json;
 
 /// Manage the keys that encrypt secrets in the database
@@ -52,7 +52,7 @@ async fn reseal_push(session: &Session, keyring: &Keyring) -> Result<u64> {
             continue;
         }
         let again = |sealed: &[u8], column| {
-            let place = Place { row: &id, column };
+            let place = Location { row: &id, column };
             keyring.open(sealed, place).map(|secret| keyring.seal(&secret, place)).map_err(unreadable)
         };
         let secret = again(&present, "secret")?;
@@ -71,7 +71,7 @@ async fn reseal_captured(session: &Session, keyring: &Keyring) -> Result<u64> {
         if !keyring.is_outdated(&sealed) {
             continue;
         }
-        let place = Place::captured(&source);
+        let place = Location::captured(&source);
         let again = keyring.seal(&keyring.open(&sealed, place).map_err(unreadable)?, place);
         let kept = session.run(store::RESEAL_CAPTURED, &[&source, &again, &sealed]).await;
         resealed += kept.map_err(database::failed)?;

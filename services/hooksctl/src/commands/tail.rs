@@ -13,7 +13,7 @@ use crate::ranges::Ranges;
 use crate::stream::{BodyOf, Comment, Connected, Item, Message, Queue, ReaderOptions};
 use anyhow::Result;
 use futures_util::stream::{self, BoxStream, Stream, StreamExt as _, select_all};
-use hooks_core::push::settings::Start;
+use hooks_push::settings::Start;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 

@@ -1,13 +1,13 @@
 //! Makes untrusted text safe for a terminal, and formats quantities.
 
-use hooks_core::name::is_steering;
+use hooks_core::name::is_invisible;
 use std::time::Duration;
 
 /// Escapes control characters, which could manipulate the terminal.
 pub fn printable(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
     for c in text.chars() {
-        if is_steering(c) { out.extend(c.escape_default()) } else { out.push(c) }
+        if is_invisible(c) { out.extend(c.escape_default()) } else { out.push(c) }
     }
     out
 }

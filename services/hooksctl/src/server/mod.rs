@@ -3,6 +3,7 @@
 mod failure;
 mod fetch;
 mod json_api;
+pub mod subscriptions;
 
 pub use failure::{
     cause, create_token, database_not_running, no_response, not_running, refusal, unreachable,

@@ -41,8 +41,8 @@ impl Trust {
     }
 }
 
-/// Accepts the certificates in a file as they are, since whoever has the key of one is who was meant, and what they have
-/// signed.
+/// Accepts the certificates in a file as they are, because only the intended server has their keys. Also accepts
+/// certificates that they have signed.
 fn of_file(path: &Path, provider: Arc<CryptoProvider>) -> Result<Lenient, Usage> {
     let bad = |why: String| Usage(format!("--cacert names the file `{}`, {why}", path.display()));
     let pem = std::fs::read(path).map_err(|error| bad(format!("which cannot be read: {error}")))?;

@@ -61,7 +61,25 @@ pub struct Api {
     until: Instant,
 }
 
-pub struct Answer {
+/// An event that the provider has sent, or tried to send.
+pub struct Sent {
+    /// The delivery id, as stored in the log.
+    pub id: String,
+    pub at: OffsetDateTime,
+    /// The response that the provider got, if its API reports it.
+    pub status: Option<u16>,
+    /// GitHub's id of this attempt, or Stripe's event as JSON.
+    pub content: String,
+}
+
+/// Newest first.
+pub struct SentPage {
+    pub sent: Vec<Sent>,
+    /// Where the next page begins.
+    pub next: Option<String>,
+}
+
+pub struct ApiResponse {
     pub body: Vec<u8>,
     pub headers: HeaderMap,
 }
@@ -77,7 +95,12 @@ impl Api {
         self.left
     }
 
-    pub async fn call(&mut self, method: Method, path: &str, query: &[(&str, &str)]) -> Result<Answer, Stop> {
+    pub async fn call(
+        &mut self,
+        method: Method,
+        path: &str,
+        query: &[(&str, &str)],
+    ) -> Result<ApiResponse, Stop> {
         if self.left == 0 || Instant::now() > self.until {
             return Err(Stop::Spent);
         }
@@ -97,7 +120,7 @@ impl Api {
             body.extend_from_slice(&piece);
         }
         if status.is_success() {
-            return Ok(Answer { body, headers });
+            return Ok(ApiResponse { body, headers });
         }
         Err(refusal(status, &headers, &body, OffsetDateTime::now_utc()))
     }

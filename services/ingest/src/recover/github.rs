@@ -1,7 +1,6 @@
 //! The deliveries of a webhook in GitHub's API. GitHub lists them for three days, and repeats one on request.
 
-use super::api::{Api, Stop};
-use super::run::{Page, Sent};
+use super::api::{Api, Sent, SentPage, Stop};
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use hooks_core::{ExposeSecret as _, Secret};
@@ -24,7 +23,7 @@ struct Delivery {
 }
 
 /// One page of deliveries, newest first. `hook` is the webhook's path in the API.
-pub async fn page(api: &mut Api, hook: &str, cursor: Option<&str>) -> Result<Page, Stop> {
+pub async fn page(api: &mut Api, hook: &str, cursor: Option<&str>) -> Result<SentPage, Stop> {
     let mut query = vec![("per_page", "100")];
     query.extend(cursor.map(|cursor| ("cursor", cursor)));
     let answer = api.call(Method::GET, &format!("{hook}/deliveries"), &query).await?;
@@ -36,7 +35,7 @@ pub async fn page(api: &mut Api, hook: &str, cursor: Option<&str>) -> Result<Pag
         status: u16::try_from(delivery.status_code).ok(),
         content: delivery.id.to_string(),
     });
-    Ok(Page { sent: sent.collect(), next: next_cursor(&answer.headers) })
+    Ok(SentPage { sent: sent.collect(), next: next_cursor(&answer.headers) })
 }
 
 /// Asks for another delivery of the event. GitHub sends it a moment later.

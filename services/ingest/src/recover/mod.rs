@@ -68,11 +68,11 @@ struct State {
     ran_at: Option<OffsetDateTime>,
     not_before: Option<OffsetDateTime>,
     problem: Option<String>,
-    wish: Option<Wish>,
+    wish: Option<RequestedRun>,
 }
 
 /// A run that hooksctl requested.
-struct Wish {
+struct RequestedRun {
     id: String,
     since: OffsetDateTime,
     dry: bool,
@@ -80,7 +80,7 @@ struct Wish {
 
 impl State {
     fn of(row: &Row) -> Self {
-        let wish = row.get::<_, Option<String>>("wish_id").map(|id| Wish {
+        let wish = row.get::<_, Option<String>>("wish_id").map(|id| RequestedRun {
             id,
             since: row.get("wish_since"),
             dry: row.get("wish_dry_run"),

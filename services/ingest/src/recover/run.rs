@@ -1,6 +1,6 @@
 //! One run for one source: goes through what the provider has sent, and asks again for what is missing from the log.
 
-use super::api::{Api, MAX_REQUESTS, Stop};
+use super::api::{Api, MAX_REQUESTS, Sent, SentPage, Stop};
 use super::{github, stripe};
 use crate::error::IngestError;
 use crate::routes::Ingest;
@@ -23,24 +23,6 @@ const ARRIVED_BEFORE: Duration = Duration::days(8);
 const STILL_LISTED: Duration = Duration::days(2);
 /// A delivery may be listed a while after it began, and the provider's clock may differ.
 const OVERLAP: Duration = Duration::minutes(10);
-
-/// An event that the provider has sent, or tried to send.
-pub struct Sent {
-    /// As the log has it.
-    pub id: String,
-    pub at: OffsetDateTime,
-    /// The response that the provider got, if it tells.
-    pub status: Option<u16>,
-    /// GitHub's id of this attempt, or Stripe's event as JSON.
-    pub content: String,
-}
-
-/// Newest first.
-pub struct Page {
-    pub sent: Vec<Sent>,
-    /// Where the next page begins.
-    pub next: Option<String>,
-}
 
 /// The part of the provider's list that is being checked, from the newest delivery back to `until`. It can take several
 /// runs.
@@ -118,7 +100,7 @@ impl Run<'_> {
         if pass.began_at.is_some() { Err(Stop::Spent) } else { Ok(()) }
     }
 
-    async fn page(&mut self, pass: &Pass, began_at: OffsetDateTime) -> Result<Page, Stop> {
+    async fn page(&mut self, pass: &Pass, began_at: OffsetDateTime) -> Result<SentPage, Stop> {
         let cursor = pass.cursor.as_deref();
         match self.provider {
             Provider::GitHub { hook, .. } => github::page(&mut self.api, hook, cursor).await,

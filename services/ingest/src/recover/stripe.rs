@@ -1,8 +1,7 @@
 //! Events in Stripe's API. Stripe retries for three days and lists events for thirty. It repeats none on request, so
 //! ingest stores what the API returns.
 
-use super::api::{Api, Stop};
-use super::run::{Page, Sent};
+use super::api::{Api, Sent, SentPage, Stop};
 use reqwest::Method;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
@@ -61,7 +60,7 @@ pub async fn page(
     until: OffsetDateTime,
     now: OffsetDateTime,
     cursor: Option<&str>,
-) -> Result<Page, Stop> {
+) -> Result<SentPage, Stop> {
     let since = until.unix_timestamp().to_string();
     let before = (now - FIRST_ATTEMPT).unix_timestamp().to_string();
     let mut query = vec![
@@ -84,7 +83,7 @@ pub async fn page(
             sent.push(Sent { id: event.id, at: event.created, status: None, content: raw.get().to_owned() });
         }
     }
-    Ok(Page { sent, next: last.filter(|_| list.has_more) })
+    Ok(SentPage { sent, next: last.filter(|_| list.has_more) })
 }
 
 async fn get<T: DeserializeOwned>(api: &mut Api, path: &str, query: &[(&str, &str)]) -> Result<T, Stop> {

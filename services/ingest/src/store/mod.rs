@@ -3,19 +3,81 @@
 pub mod recovery;
 
 use hooks_core::day::Day;
-use hooks_core::db::Sql;
-use hooks_core::sql;
 
-pub const LOCK_HEADS: Sql = sql!("lock_heads.sql");
-pub const APPEND: Sql = sql!("append.sql");
-/// The days from $1 days ago to today (UTC) that have a partition, newest first.
-pub const LOG_DAYS: Sql = Sql::new(
-    "log_days",
-    "select day::date as day
-     from generate_series((now() at time zone 'UTC')::date - $1::bigint::int, (now() at time zone 'UTC')::date, interval '1 day') day
-     where to_regclass('public.events_' || to_char(day, 'YYYYMMDD')) is not null
-     order by day desc",
-);
+hooks_core::statements! {
+    pub LOCK_HEADS = include_str!("lock_heads.sql");
+    pub APPEND = include_str!("append.sql");
+    /// The days from $1 days ago to today (UTC) that have a partition, newest first.
+    pub LOG_DAYS =
+        "select day::date as day
+         from generate_series((now() at time zone 'UTC')::date - $1::bigint::int, (now() at time zone 'UTC')::date, interval '1 day') day
+         where to_regclass('public.events_' || to_char(day, 'YYYYMMDD')) is not null
+         order by day desc";
+    /// Whether the server's WAL timeline has changed. If so, append writes nothing.
+    pub DIAGNOSE =
+        "select coalesce(timeline <> current_timeline(), false) as timeline_changed
+         from log_state";
+    /// Creates the heads of configured sources, so that readers see a source before its first event. Sorted like
+    /// lock_heads, to avoid deadlocks.
+    pub ENSURE_HEADS =
+        "insert into source_heads (source)
+         select distinct source
+         from unnest($1::text[]) source
+         order by source
+         on conflict (source) do nothing";
+    /// After a promotion, raises all sequence numbers once, above any that the lost server may have assigned.
+    pub RAISE_HEADS = "select raise_heads() as raised";
+    /// The UTC days without a partition, from today to a week ahead. Today and tomorrow are `urgent`.
+    pub MISSING_DAYS =
+        "select day::date as day, day <= (now() at time zone 'UTC')::date + 1 as urgent
+         from generate_series((now() at time zone 'UTC')::date::timestamp, (now() at time zone 'UTC')::date + 7, interval '1 day') day
+         where to_regclass('public.events_' || to_char(day, 'YYYYMMDD')) is null
+         order by day";
+    /// Creates the partition of one UTC day. Must not run inside a transaction that stores events.
+    pub OPEN_DAY = "select open_log_day($1) as opened";
+    pub RECORD_DUPLICATE = include_str!("record_duplicate.sql");
+    pub KEEP_REJECTED = include_str!("keep_rejected.sql");
+    /// Deletes rejected requests after a day, also those of sources that are no longer configured.
+    pub FORGET_REJECTED =
+        "delete from rejected_requests
+         where at < clock_timestamp() - interval '1 day'";
+    pub KEEP_HANDSHAKE = include_str!("keep_handshake.sql");
+    pub CAPTURE_SECRET = include_str!("capture_secret.sql");
+    /// The sources to which the publish token with the hash $1 can publish.
+    pub PUBLISH_SCOPES = "select publish_scopes($1) as scopes";
+    /// Every secret captured in a handshake.
+    pub CAPTURED_SECRETS =
+        "select source, sealed, renewable_until
+         from captured_secrets
+         order by source";
+    // These statements run in the database of an outbox.
+
+    /// Lets one process at a time move the events of an outbox.
+    pub LOCK_OUTBOX = "select pg_try_advisory_lock($1) as locked";
+    pub ALLOW_PUBLISHERS = include_str!("allow_publishers.sql");
+    pub TAKE_OUTBOX = include_str!("take_outbox.sql");
+    /// Deletes the events with the positions $1 and the ids $2. Positions repeat after a restore or a new installation.
+    pub DELETE_MOVED = "delete from hooks.outbox where position = any($1::bigint[]) and event_id = any($2::text[])";
+    /// Leaves the event with the position $1 and the id $2 in the outbox, because of the problem $3.
+    pub HOLD = "update hooks.outbox set problem = $3 where position = $1 and event_id = $2";
+    pub RETRY_HELD = "update hooks.outbox set problem = null where problem is not null";
+    /// How many events cannot be moved, and why the first one cannot.
+    pub HELD =
+        "select 'events that cannot be moved: ' || count(*) || '; the first: ' || (array_agg(problem order by position))[1] as problem
+         from hooks.outbox
+         where problem is not null";
+    /// Publishers send notifications for the next $1 milliseconds.
+    pub ANNOUNCE_LISTENING =
+        "select setval('hooks.outbox_listening', (extract(epoch from clock_timestamp()) * 1000)::bigint + $1::bigint)";
+    pub TAKE_TURN = "select hooks.take_turn()";
+    /// Runs in the relay's database. $2 is what is wrong with the outbox $1, or null. Keeps a report of the last $3
+    /// seconds.
+    pub REPORT_OUTBOX =
+        "insert into outboxes (name, seen_at, problem)
+         values ($1, now(), $2)
+         on conflict (name) do update set seen_at = excluded.seen_at, problem = excluded.problem
+         where outboxes.seen_at <= clock_timestamp() - make_interval(secs => $3)";
+}
 
 /// The statement of `append_once.sql` for the first of these days. It searches the partitions of all of them by their
 /// names: a statement that is planned once would otherwise lock every partition.
@@ -32,120 +94,5 @@ pub fn append_once(days: &[Day]) -> String {
     include_str!("append_once.sql").replace("SEARCHED", &searched).replace("TODAY", &today)
 }
 
-/// Whether the server's WAL timeline has changed. If so, append writes nothing.
-pub const DIAGNOSE: Sql = Sql::new(
-    "diagnose",
-    "select coalesce(timeline <> current_timeline(), false) as timeline_changed
-     from log_state",
-);
-/// Creates the heads of configured sources, so that readers see a source before its first event. Sorted like
-/// lock_heads, to avoid deadlocks.
-pub const ENSURE_HEADS: Sql = Sql::new(
-    "ensure_heads",
-    "insert into source_heads (source)
-     select distinct source
-     from unnest($1::text[]) source
-     order by source
-     on conflict (source) do nothing",
-);
-/// After a promotion, raises all sequence numbers once, above any that the lost server may have assigned.
-pub const RAISE_HEADS: Sql = Sql::new("raise_heads", "select raise_heads() as raised");
-/// The UTC days without a partition, from today to a week ahead. Today and tomorrow are `urgent`.
-pub const MISSING_DAYS: Sql = Sql::new(
-    "missing_days",
-    "select day::date as day, day <= (now() at time zone 'UTC')::date + 1 as urgent
-     from generate_series((now() at time zone 'UTC')::date::timestamp, (now() at time zone 'UTC')::date + 7, interval '1 day') day
-     where to_regclass('public.events_' || to_char(day, 'YYYYMMDD')) is null
-     order by day",
-);
-/// Creates the partition of one UTC day. Must not run inside a transaction that stores events.
-pub const OPEN_DAY: Sql = Sql::new("open_day", "select open_log_day($1) as opened");
-pub const RECORD_DUPLICATE: Sql = sql!("record_duplicate.sql");
-pub const KEEP_REJECTED: Sql = sql!("keep_rejected.sql");
-/// Deletes rejected requests after a day, also those of sources that are no longer configured.
-pub const FORGET_REJECTED: Sql = Sql::new(
-    "forget_rejected",
-    "delete from rejected_requests
-     where at < clock_timestamp() - interval '1 day'",
-);
-pub const KEEP_HANDSHAKE: Sql = sql!("keep_handshake.sql");
-pub const CAPTURE_SECRET: Sql = sql!("capture_secret.sql");
-/// The sources to which the publish token with the hash $1 can publish.
-pub const PUBLISH_SCOPES: Sql = Sql::new("publish_scopes", "select publish_scopes($1) as scopes");
-/// Every secret captured in a handshake.
-pub const CAPTURED_SECRETS: Sql = Sql::new(
-    "captured_secrets",
-    "select source, sealed, renewable_until
-     from captured_secrets
-     order by source",
-);
-
-// These statements run in the database of an outbox.
-
-/// Lets one process at a time move the events of an outbox.
-pub const LOCK_OUTBOX: Sql = Sql::new("lock_outbox", "select pg_try_advisory_lock($1) as locked");
-pub const ALLOW_PUBLISHERS: Sql = sql!("allow_publishers.sql");
-pub const TAKE_OUTBOX: Sql = sql!("take_outbox.sql");
-/// Deletes the events with the positions $1 and the ids $2. Positions repeat after a restore or a new installation.
-pub const DELETE_MOVED: Sql = Sql::new(
-    "delete_moved",
-    "delete from hooks.outbox where position = any($1::bigint[]) and event_id = any($2::text[])",
-);
-/// Leaves the event with the position $1 and the id $2 in the outbox, because of the problem $3.
-pub const HOLD: Sql =
-    Sql::new("hold", "update hooks.outbox set problem = $3 where position = $1 and event_id = $2");
-pub const RETRY_HELD: Sql =
-    Sql::new("retry_held", "update hooks.outbox set problem = null where problem is not null");
-/// How many events cannot be moved, and why the first one cannot.
-pub const HELD: Sql = Sql::new(
-    "held",
-    "select 'events that cannot be moved: ' || count(*) || '; the first: ' || (array_agg(problem order by position))[1] as problem
-     from hooks.outbox
-     where problem is not null",
-);
-/// Publishers send notifications for the next $1 milliseconds.
-pub const ANNOUNCE_LISTENING: Sql = Sql::new(
-    "announce_listening",
-    "select setval('hooks.outbox_listening', (extract(epoch from clock_timestamp()) * 1000)::bigint + $1::bigint)",
-);
-pub const TAKE_TURN: Sql = Sql::new("take_turn", "select hooks.take_turn()");
 /// For take_turn, whatever the default of the database is.
 pub const READ_COMMITTED: &str = "set default_transaction_isolation = 'read committed'";
-/// Runs in the relay's database. $2 is what is wrong with the outbox $1, or null. Keeps a report of the last $3
-/// seconds.
-pub const REPORT_OUTBOX: Sql = Sql::new(
-    "report_outbox",
-    "insert into outboxes (name, seen_at, problem)
-     values ($1, now(), $2)
-     on conflict (name) do update set seen_at = excluded.seen_at, problem = excluded.problem
-     where outboxes.seen_at <= clock_timestamp() - make_interval(secs => $3)",
-);
-
-/// For the test that prepares every statement.
-pub const ALL: &[Sql] = &[
-    LOCK_HEADS,
-    APPEND,
-    LOG_DAYS,
-    DIAGNOSE,
-    ENSURE_HEADS,
-    RAISE_HEADS,
-    MISSING_DAYS,
-    OPEN_DAY,
-    RECORD_DUPLICATE,
-    KEEP_REJECTED,
-    FORGET_REJECTED,
-    KEEP_HANDSHAKE,
-    CAPTURE_SECRET,
-    CAPTURED_SECRETS,
-    PUBLISH_SCOPES,
-    LOCK_OUTBOX,
-    ALLOW_PUBLISHERS,
-    TAKE_OUTBOX,
-    DELETE_MOVED,
-    HOLD,
-    RETRY_HELD,
-    HELD,
-    ANNOUNCE_LISTENING,
-    TAKE_TURN,
-    REPORT_OUTBOX,
-];

@@ -1,105 +1,62 @@
 //! The statements that recover events from providers.
 
-use hooks_core::db::Sql;
-use hooks_core::sql;
-
-/// Every run of source $1 holds this lock. Waits for nobody.
-pub const LOCK: Sql =
-    Sql::new("recovery_lock", "select pg_try_advisory_lock(1919247222, hashtext($1)) as locked");
-pub const UNLOCK: Sql = Sql::new("recovery_unlock", "select pg_advisory_unlock(1919247222, hashtext($1))");
-/// The first check of a source begins when `recover` is set: until then, events may have gone elsewhere.
-pub const ENSURE: Sql = Sql::new(
-    "recovery_ensure",
-    "insert into recoveries (source)
-     select source
-     from unnest($1::text[]) source
-     on conflict (source) do nothing",
-);
-pub const STATES: Sql = Sql::new(
-    "recovery_states",
-    "select source, clock_timestamp() as now, checked_until, began_at, cursor, ran_at, not_before, problem,
-        wish_id, wish_since, wish_dry_run
-     from recoveries
-     where source = any($1::text[])",
-);
-/// Takes the wish $2 of source $1.
-pub const TAKE_WISH: Sql = Sql::new(
-    "recovery_take_wish",
-    "update recoveries
-     set wish_id = null
-     where source = $1 and wish_id = $2",
-);
-/// Stores the result $3 of the wish $2.
-pub const ANSWER_WISH: Sql = Sql::new(
-    "recovery_answer_wish",
-    "update recoveries
-     set result_of = $2, result = $3
-     where source = $1",
-);
-pub const SAVE: Sql = Sql::new(
-    "recovery_save",
-    "update recoveries
-     set checked_until = $2, began_at = $3, cursor = $4, problem = $5,
-        not_before = clock_timestamp() + $6::float8 * interval '1 second', ran_at = clock_timestamp()
-     where source = $1",
-);
-/// Which of the delivery ids $2 are in the log. $3 is earlier than the arrival of any of them.
-pub const IN_LOG: Sql = Sql::new(
-    "recovery_in_log",
-    "select distinct delivery_id
-     from events
-     where source = $1 and delivery_id = any($2::text[]) and received_at >= $3",
-);
-pub const UNWANTED: Sql = sql!("recovery_unwanted.sql");
-/// Adds missing deliveries.
-pub const ADD: Sql = Sql::new(
-    "recovery_add",
-    "insert into recovery_asks (source, delivery_id, attempt, delivered_at)
-     select $1, i.delivery_id, i.attempt, i.delivered_at
-     from unnest($2::text[], $3::text[], $4::timestamptz[]) i(delivery_id, attempt, delivered_at)
-     on conflict (source, delivery_id) do nothing",
-);
-pub const OPEN: Sql = sql!("recovery_open.sql");
-pub const ARRIVED: Sql = Sql::new(
-    "recovery_arrived",
-    "update recovery_asks
-     set arrived = true
-     where source = $1 and delivery_id = any($2::text[])",
-);
-/// Counts a request for a delivery before it is sent, so that the event cannot arrive earlier. $3 is -1 if the provider
-/// did not accept it. With $4, the delivery goes to the end of the queue, and counts as requested if it arrives.
-pub const COUNT: Sql = Sql::new(
-    "recovery_count",
-    "update recovery_asks
-     set asked = asked + $3, asked_at = case when $4 then clock_timestamp() end
-     where source = $1 and delivery_id = $2",
-);
-/// Providers repeat no deliveries that are older than a few days.
-pub const FORGET: Sql = Sql::new(
-    "recovery_forget",
-    "delete from recovery_asks
-     where source = $1 and delivered_at < clock_timestamp() - interval '30 days'",
-);
-
-/// Reports a problem of source $1 on `hooks.system`, as an event of type $2.
-pub const ANNOUNCE: Sql =
-    Sql::new("recovery_announce", "select append_system_event($1, $2, $3, $4) as number");
-
-/// For the test that prepares every statement.
-pub const ALL: &[Sql] = &[
-    LOCK,
-    UNLOCK,
-    ENSURE,
-    STATES,
-    TAKE_WISH,
-    ANSWER_WISH,
-    SAVE,
-    IN_LOG,
-    UNWANTED,
-    ADD,
-    OPEN,
-    ARRIVED,
-    COUNT,
-    FORGET,
-    ANNOUNCE,
-];
+hooks_core::statements! {
+    /// Every run of source $1 holds this lock. Waits for nobody.
+    pub LOCK = "select pg_try_advisory_lock(1919247222, hashtext($1)) as locked";
+    pub UNLOCK = "select pg_advisory_unlock(1919247222, hashtext($1))";
+    /// The first check of a source begins when `recover` is set: until then, events may have gone elsewhere.
+    pub ENSURE =
+        "insert into recoveries (source)
+         select source
+         from unnest($1::text[]) source
+         on conflict (source) do nothing";
+    pub STATES =
+        "select source, clock_timestamp() as now, checked_until, began_at, cursor, ran_at, not_before, problem,
+            wish_id, wish_since, wish_dry_run
+         from recoveries
+         where source = any($1::text[])";
+    /// Takes the wish $2 of source $1.
+    pub TAKE_WISH =
+        "update recoveries
+         set wish_id = null
+         where source = $1 and wish_id = $2";
+    /// Stores the result $3 of the wish $2.
+    pub ANSWER_WISH =
+        "update recoveries
+         set result_of = $2, result = $3
+         where source = $1";
+    pub SAVE =
+        "update recoveries
+         set checked_until = $2, began_at = $3, cursor = $4, problem = $5,
+            not_before = clock_timestamp() + $6::float8 * interval '1 second', ran_at = clock_timestamp()
+         where source = $1";
+    /// Which of the delivery ids $2 are in the log. $3 is earlier than the arrival of any of them.
+    pub IN_LOG =
+        "select distinct delivery_id
+         from events
+         where source = $1 and delivery_id = any($2::text[]) and received_at >= $3";
+    pub UNWANTED = include_str!("recovery_unwanted.sql");
+    /// Adds missing deliveries.
+    pub ADD =
+        "insert into recovery_asks (source, delivery_id, attempt, delivered_at)
+         select $1, i.delivery_id, i.attempt, i.delivered_at
+         from unnest($2::text[], $3::text[], $4::timestamptz[]) i(delivery_id, attempt, delivered_at)
+         on conflict (source, delivery_id) do nothing";
+    pub OPEN = include_str!("recovery_open.sql");
+    pub ARRIVED =
+        "update recovery_asks
+         set arrived = true
+         where source = $1 and delivery_id = any($2::text[])";
+    /// Counts a request for a delivery before it is sent, so that the event cannot arrive earlier. $3 is -1 if the provider
+    /// did not accept it. With $4, the delivery goes to the end of the queue, and counts as requested if it arrives.
+    pub COUNT =
+        "update recovery_asks
+         set asked = asked + $3, asked_at = case when $4 then clock_timestamp() end
+         where source = $1 and delivery_id = $2";
+    /// Providers repeat no deliveries that are older than a few days.
+    pub FORGET =
+        "delete from recovery_asks
+         where source = $1 and delivered_at < clock_timestamp() - interval '30 days'";
+    /// Reports a problem of source $1 on `hooks.system`, as an event of type $2.
+    pub ANNOUNCE = "select append_system_event($1, $2, $3, $4) as number";
+}

@@ -5,7 +5,7 @@ use crate::stage::PATIENCE;
 use base64::Engine as _;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
 use hooks_core::config::{Service, parse};
-use hooks_core::service::Places;
+use hooks_core::service::Addresses;
 use hooks_core::service::Running as _;
 use hooks_ingest::app::{self, Running};
 use hooks_ingest::fetch::HttpFetch;
@@ -322,9 +322,9 @@ impl Subscribed {
         let config =
             parse("hooks.yaml", &text, Path::new("."), Service::Ingest, &|_| None).expect("a good file");
         let seams = Seams { fetch: Some(Arc::new(trusting(server))), ..Seams::default() };
-        let running = app::build(config, &Places::free(), seams).await.expect("it starts");
+        let running = app::build(config, &Addresses::free(), seams).await.expect("it starts");
         until(PATIENCE, "ingest to be ready", async || {
-            let answer = exchange(running.admin_address, &request("GET", "/readyz", &[], b"")).await;
+            let answer = exchange(running.skeleton.admin_address, &request("GET", "/readyz", &[], b"")).await;
             if answer.status == 200 { Ok(()) } else { Err(answer.text()) }
         })
         .await;
@@ -333,7 +333,7 @@ impl Subscribed {
 
     async fn post(&self, parts: &Parts) -> RawResponse {
         let headers = [("Content-Type", "text/plain; charset=UTF-8")];
-        exchange(self.running.address, &request("POST", &parts.target, &headers, &parts.body)).await
+        exchange(self.running.skeleton.address, &request("POST", &parts.target, &headers, &parts.body)).await
     }
 
     async fn outcome_is(&self, wanted: &str) {

@@ -11,7 +11,7 @@ use tokio_postgres::{Client, Row};
 async fn every_statement_prepares_as_the_ingest_role() {
     let db = TestDb::create().await;
     let client = db.client_for("ingest").await;
-    for sql in store::ALL.iter().chain(store::recovery::ALL) {
+    for sql in store::STATEMENTS.iter().chain(store::recovery::STATEMENTS) {
         client.prepare(sql.text).await.unwrap_or_else(|error| panic!("{}: {error:?}", sql.name));
     }
 }

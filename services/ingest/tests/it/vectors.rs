@@ -5,7 +5,7 @@ use crate::stage::PATIENCE;
 use hooks_core::ExposeSecret as _;
 use hooks_core::clock::Clock;
 use hooks_core::config::{Config, Service, parse};
-use hooks_core::service::Places;
+use hooks_core::service::Addresses;
 use hooks_core::service::Running as _;
 use hooks_ingest::app;
 use hooks_ingest::seams::Seams;
@@ -144,17 +144,17 @@ async fn recorded_requests_get_the_expected_answer_over_http() {
     assert!(samples.len() > 120, "only {} samples", samples.len());
     let (clock, hand) = Clock::fixed(OffsetDateTime::now_utc());
     let running =
-        app::build(config(&db, &samples), &Places::free(), Seams { clock, ..Seams::default() }).await;
+        app::build(config(&db, &samples), &Addresses::free(), Seams { clock, ..Seams::default() }).await;
     let running = running.expect("it starts");
     until(PATIENCE, "ingest to be ready", async || {
-        let answer = exchange(running.admin_address, &request("GET", "/readyz", &[], b"")).await;
+        let answer = exchange(running.skeleton.admin_address, &request("GET", "/readyz", &[], b"")).await;
         if answer.status == 200 { Ok(()) } else { Err(answer.text()) }
     })
     .await;
     let mut complaints = Vec::new();
     for sample in &samples {
         hand.set(sample.record.moment().expect("a moment"));
-        complaints.extend(sample.complaint(&sample.send(running.address).await));
+        complaints.extend(sample.complaint(&sample.send(running.skeleton.address).await));
     }
     assert!(complaints.is_empty(), "{} of {}:\n{}", complaints.len(), samples.len(), complaints.join("\n"));
     running.stop().await;

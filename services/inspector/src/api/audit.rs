@@ -6,7 +6,7 @@ use crate::http::{Answer, Call};
 use crate::moment::Moment;
 use crate::state::State;
 use crate::store;
-use crate::store::audit::{Ask, AuditRow};
+use crate::store::audit::{AuditQuery, AuditRow};
 use bytes::Bytes;
 use futures_util::stream;
 use serde::Serialize;
@@ -106,14 +106,14 @@ pub struct AuditList {
 }
 
 /// Builds the filter from the query parameters.
-pub fn ask(call: &Call, limit: i64) -> Result<Ask, Error> {
+pub fn ask(call: &Call, limit: i64) -> Result<AuditQuery, Error> {
     let actor = call.query.text("actor")?;
     let actor_id: Option<Uuid> = actor.as_deref().and_then(|text| text.parse().ok());
     let outcome = call.query.get("outcome").map(str::to_owned);
     if outcome.as_deref().is_some_and(|text| !matches!(text, "done" | "refused")) {
         return Err(Error::invalid("outcome: must be done or refused"));
     }
-    Ok(Ask {
+    Ok(AuditQuery {
         actor: actor.filter(|_| actor_id.is_none()),
         actor_id,
         action: call.query.text("action")?,
@@ -128,7 +128,7 @@ pub fn ask(call: &Call, limit: i64) -> Result<Ask, Error> {
 
 pub async fn list(call: Call) -> Result<Answer, Error> {
     let limit = paging::limit(&call)?;
-    let ask = Ask { before: paging::cursor(&call)?, ..ask(&call, limit)? };
+    let ask = AuditQuery { before: paging::cursor(&call)?, ..ask(&call, limit)? };
     let page = store::audit::page(&*call.session().await?, &ask).await?;
     let next = page.next.map(|id| paging::link(&call, &id));
     Ok(Answer::json(200, &AuditList { events: page.rows.into_iter().map(AuditEvent::from).collect(), next }))
@@ -152,19 +152,19 @@ pub async fn export(call: Call) -> Result<Answer, Error> {
 struct Export {
     state: State,
     /// A batch that was read, and the filter of the one after it.
-    ready: Option<(Vec<AuditRow>, Option<Ask>)>,
+    ready: Option<(Vec<AuditRow>, Option<AuditQuery>)>,
     row: fn(&AuditEvent) -> String,
     head: &'static str,
 }
 
-async fn batch(state: &State, ask: Ask) -> Result<(Vec<AuditRow>, Option<Ask>), Error> {
+async fn batch(state: &State, ask: AuditQuery) -> Result<(Vec<AuditRow>, Option<AuditQuery>), Error> {
     let (owned, asked) = (state.clone(), ask.clone());
     let read = state.runtime.spawn(async move {
         let db = owned.session().await?;
         store::audit::page(&db, &asked).await
     });
     let page = read.await.map_err(|_| Error::Internal)??;
-    Ok((page.rows, page.next.map(|id| Ask { before: Some(id), ..ask })))
+    Ok((page.rows, page.next.map(|id| AuditQuery { before: Some(id), ..ask })))
 }
 
 impl Export {

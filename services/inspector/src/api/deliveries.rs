@@ -11,7 +11,7 @@ use crate::ops::push::deliveries::{self, Filter};
 use crate::phrases::duration;
 use crate::store;
 use crate::store::deliveries::{Delivery, DeliveryFilter};
-use crate::who::Sight;
+use crate::who::VisibleSources;
 use serde::{Deserialize, Serialize};
 use time::OffsetDateTime;
 use utoipa::ToSchema;
@@ -67,8 +67,8 @@ pub async fn page(
     };
     let sources = match (query.text("source")?, &sight) {
         (Some(source), sight) => Some(if sight.covers(&source) { vec![source] } else { Vec::new() }),
-        (None, Sight::Only(sources)) => Some(sources.clone()),
-        (None, Sight::All) => None,
+        (None, VisibleSources::Only(sources)) => Some(sources.clone()),
+        (None, VisibleSources::All) => None,
     };
     let ask = DeliveryFilter {
         subscription: subscription.as_ref().map(|(id, source)| (id.as_str(), source.as_str())),

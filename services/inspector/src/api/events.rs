@@ -4,7 +4,7 @@ use super::paging;
 use crate::error::Error;
 use crate::http::{Answer, Call, Pairs};
 use crate::moment::Moment;
-use crate::ops::events::{Ask, list as list_events};
+use crate::ops::events::{EventQuery, list as list_events};
 use crate::ops::push::event_replay::To;
 use crate::search::Search;
 use crate::store;
@@ -91,7 +91,7 @@ pub struct EventList {
 }
 
 /// Builds the filter from the query parameters. Pages and API use the same names.
-pub fn ask(query: &Pairs, limit: usize) -> Result<Ask, Error> {
+pub fn ask(query: &Pairs, limit: usize) -> Result<EventQuery, Error> {
     let text = query.text("q")?.unwrap_or_default();
     let mut search = Search::parse(&text).map_err(|why| Error::invalid(format!("q: {why}")))?;
     for name in ["type", "delivery_id"] {
@@ -103,7 +103,7 @@ pub fn ask(query: &Pairs, limit: usize) -> Result<Ask, Error> {
     if push.as_deref().is_some_and(|state| !PUSH.contains(&state)) {
         return Err(Error::invalid("push: must be delivered, failed, pending or none"));
     }
-    Ok(Ask {
+    Ok(EventQuery {
         source: query.text("source")?,
         without_system: false,
         from: query.since()?,
@@ -130,7 +130,7 @@ pub fn place_of(key: Option<(i128, String, i64)>) -> Result<Option<ListPosition>
 
 pub async fn list(call: Call) -> Result<Answer, Error> {
     let limit = usize::try_from(paging::limit(&call)?).unwrap_or_default();
-    let ask = Ask { behind: place_of(paging::cursor(&call)?)?, ..ask(&call.query, limit)? };
+    let ask = EventQuery { behind: place_of(paging::cursor(&call)?)?, ..ask(&call.query, limit)? };
     let page = list_events(&*call.reader().await?, &call.who.sight(), &ask).await?;
     let next = page.next.as_ref().map(|position| paging::link(&call, &key_of(position)));
     let events = page.rows.into_iter().map(|(row, push)| summary(&call, &row, push)).collect();

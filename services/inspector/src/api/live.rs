@@ -10,7 +10,7 @@ use super::events::{ask, summary};
 use crate::auth;
 use crate::error::Error;
 use crate::http::{Answer, Call};
-use crate::ops::events::Ask;
+use crate::ops::events::EventQuery;
 use crate::ops::position::Position;
 use crate::search::{MAX_INDEXED_BODY, filtered};
 use crate::store::StoreError;
@@ -63,7 +63,7 @@ pub async fn live(call: Call) -> Result<Answer, Error> {
 }
 
 /// Opens the stream; `show` formats each event.
-pub async fn stream_events(call: Call, ask: Ask, show: Show) -> Result<Answer, Error> {
+pub async fn stream_events(call: Call, ask: EventQuery, show: Show) -> Result<Answer, Error> {
     let after = after(&call)?;
     let (news, heads) = call.state.live.join(&call.state.pool).await?;
     let now = Instant::now();
@@ -112,7 +112,7 @@ struct Reader {
     /// The position up to which the client is informed.
     position: Position,
     call: Call,
-    ask: Ask,
+    ask: EventQuery,
     show: Show,
     followed: VecDeque<Followed>,
     ends: Instant,

@@ -109,7 +109,7 @@ pub async fn create_token(call: Call) -> Result<Answer, Error> {
     }
     let kind = kind_of(input.kind.as_deref())?.unwrap_or(TokenKind::Pat);
     let scopes = tokens::clean_scopes(&input.scopes)?;
-    let input = tokens::Wish {
+    let input = tokens::TokenRequest {
         name: input.name,
         kind,
         scopes,

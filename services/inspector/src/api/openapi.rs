@@ -1,10 +1,7 @@
 //! The API's description, made from the table of routes and the types that handlers read and write.
 
 use crate::access::Access;
-use crate::error::Error;
-use crate::http::{Answer, Call};
 use crate::route::{Described, Route};
-use crate::routes::table;
 use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;
 
@@ -19,21 +16,15 @@ Programs authenticate with a token. A browser has the session cookie instead. To
 in, are rejected if their `Origin` names another host.";
 
 /// The document as text; a test compares it with `openapi.json`.
-pub fn text(server: &str) -> String {
-    serde_json::to_string_pretty(&build(server)).unwrap_or_default() + "\n"
+pub fn text(routes: &[Route], server: &str) -> String {
+    serde_json::to_string_pretty(&build(routes, server)).unwrap_or_default() + "\n"
 }
 
-/// The document with the address under which the caller reaches this service.
-pub async fn document(call: Call) -> Result<Answer, Error> {
-    let text = text(&call.incoming.base_url(&call.state));
-    Ok(Answer::of(200, "application/json", text).with("Cache-Control", "max-age=300"))
-}
-
-fn build(server: &str) -> Value {
+fn build(routes: &[Route], server: &str) -> Value {
     let mut paths: BTreeMap<&str, Map<String, Value>> = BTreeMap::new();
     let mut schemas: BTreeMap<String, Value> = BTreeMap::new();
     schemas.insert("Error".into(), error_schema());
-    for route in table().iter().filter(|route| !route.is_page()) {
+    for route in routes.iter().filter(|route| !route.is_page()) {
         for described in [route.takes, route.gives].into_iter().flatten() {
             collect(described, &mut schemas);
         }
@@ -41,14 +32,14 @@ fn build(server: &str) -> Value {
     }
     let mut schemas: BTreeMap<String, Value> =
         schemas.iter().map(|(name, schema)| (name.clone(), whole(schema, &schemas))).collect();
-    for route in table() {
+    for route in routes {
         let Some(schema) = route.takes.and_then(|takes| schemas.get_mut(&(takes.name)())) else { continue };
         schema["additionalProperties"] = json!(false);
         if let Some(required) = route.required {
             schema["required"] = json!(required);
         }
     }
-    // What was only part of others is described there.
+    // Omit schemas that are only used flattened into others.
     let used = serde_json::to_string(&(&paths, &schemas)).unwrap_or_default();
     schemas.retain(|name, _| used.contains(&format!("{REFERENCE}{name}\"")));
     json!({
@@ -107,7 +98,7 @@ fn collect(described: Described, schemas: &mut BTreeMap<String, Value>) {
 
 const REFERENCE: &str = "#/components/schemas/";
 
-/// A struct that holds others flattened is described as the one object that clients see.
+/// Merges flattened structs into the single object that clients see.
 fn whole(schema: &Value, all: &BTreeMap<String, Value>) -> Value {
     let name = schema["$ref"].as_str().and_then(|reference| reference.strip_prefix(REFERENCE));
     if let Some(part) = name.and_then(|name| all.get(name)) {
@@ -160,7 +151,7 @@ fn parameters(route: &Route) -> Vec<Value> {
     });
     let in_query = route.query.iter().map(|(name, about)| {
         let schema = query_schema(name);
-        // An empty value counts as none: a form sends every field.
+        // An empty value counts as missing, because a form sends every field.
         json!({"name": name, "in": "query", "description": about, "allowEmptyValue": true, "schema": schema})
     });
     let key = route.once.then(|| {
@@ -173,7 +164,7 @@ fn parameters(route: &Route) -> Vec<Value> {
     in_path.chain(in_query).chain(key).collect()
 }
 
-/// What a parameter of a query may be. The same name means the same on every route.
+/// The schema of a query parameter. A name has the same meaning on every route.
 fn query_schema(name: &str) -> Value {
     let words: &[&str] = match name {
         "limit" => return json!({"type": "integer", "minimum": 1, "maximum": 500}),
@@ -217,7 +208,7 @@ fn responses(route: &Route) -> Value {
     Value::Object(responses)
 }
 
-/// An answer that is not one of our types.
+/// A response without a Rust type.
 fn raw(media: &str) -> Value {
     match media {
         "application/json" => json!({"schema": {"type": "object"}}),

@@ -7,7 +7,7 @@ use crate::moment::Moment;
 use crate::store::listeners::Instance;
 use crate::store::samples::{self, Sample};
 use crate::store::{self};
-use crate::who::Sight;
+use crate::who::VisibleSources;
 use serde::Serialize;
 use std::collections::BTreeMap;
 use time::{Duration, OffsetDateTime};
@@ -71,7 +71,7 @@ fn values(samples: Vec<Sample>) -> impl Iterator<Item = (OffsetDateTime, f64)> {
 pub async fn read(call: &Call) -> Result<Overview, Error> {
     let since = OffsetDateTime::now_utc() - span(call)?;
     let sight = call.who.sight();
-    let all = sight == Sight::All;
+    let all = sight == VisibleSources::All;
     let db = call.session().await?;
     let heads = store::sources::heads(&db).await?;
     let mut sequences = samples::read(&db, "sequence", None, since).await?;

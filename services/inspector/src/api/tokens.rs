@@ -3,7 +3,7 @@
 use super::paging;
 use crate::error::Error;
 use crate::http::{Answer, Call};
-use crate::ops::tokens::{self, Wish};
+use crate::ops::tokens::{self, TokenRequest};
 use crate::store;
 use crate::store::tokens::{Owner, TokenFilter, TokenRow};
 use hooks_core::ExposeSecret as _;
@@ -95,7 +95,7 @@ pub async fn create(call: Call) -> Result<Answer, Error> {
     if input.name.trim().is_empty() || scopes.is_empty() {
         return Err(Error::invalid("name and scopes are required"));
     }
-    let input = Wish {
+    let input = TokenRequest {
         name: input.name,
         kind: kind_of(input.kind.as_deref())?.unwrap_or(TokenKind::Listener),
         scopes,

@@ -8,12 +8,12 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use hooks_core::ExposeSecret as _;
 use hooks_core::Secret;
-use hooks_core::sealed::{Keyring, Place};
+use hooks_core::sealed::{Keyring, Location};
 use sha2::{Digest, Sha256};
 use std::future::Future;
 
 const MAX_KEY_LENGTH: usize = 255;
-const PLACE: Place<'static> = Place { row: "idempotency_keys", column: "answer" };
+const PLACE: Location<'static> = Location { row: "idempotency_keys", column: "answer" };
 
 /// Runs `work`, or returns the stored response if the same caller used this key before.
 pub async fn once<F>(call: &Call, work: F) -> Result<Answer, Error>

@@ -88,7 +88,7 @@ fn usable(claim: Option<Claim>) -> Result<Usable, Error> {
 pub fn check_email(email: &str) -> Result<(), Error> {
     let parts = email.split_once('@');
     let plain =
-        !email.chars().any(|c| c.is_whitespace() || name::is_steering(c) || "<>\"(),;:\\".contains(c));
+        !email.chars().any(|c| c.is_whitespace() || name::is_invisible(c) || "<>\"(),;:\\".contains(c));
     let fits =
         parts.is_some_and(|(local, domain)| !local.is_empty() && !domain.is_empty() && !domain.contains('@'));
     if fits && plain && email.len() <= 254 {

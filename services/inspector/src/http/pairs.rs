@@ -68,7 +68,7 @@ impl Pairs {
             .transpose()
     }
 
-    /// The time since which a list is asked for: `from`, or `last` for a period before now.
+    /// The start of the requested period: `from`, or `last` for a period before now.
     pub fn since(&self) -> Result<Option<time::OffsetDateTime>, Error> {
         let Some(text) = self.get("last") else { return self.moment("from") };
         let period = parse_duration(text).map_err(|why| Error::invalid(format!("last: {why}")))?;

@@ -6,7 +6,7 @@ use crate::error::Error;
 use crate::search::Search;
 use crate::store::days::{self, MAX_DAYS};
 use crate::store::events::{self, DayFilter, EventRow, ListPosition, PushState};
-use crate::who::Sight;
+use crate::who::VisibleSources;
 use hooks_core::config::SYSTEM_SOURCE;
 use hooks_core::day::Day;
 use hooks_core::db::Session;
@@ -19,7 +19,7 @@ const SCAN_LIMIT: usize = 2_000;
 const BATCH: i64 = 200;
 
 #[derive(Debug, Clone, Default)]
-pub struct Ask {
+pub struct EventQuery {
     /// None: all sources that the caller may see.
     pub source: Option<String>,
     /// Leaves out the relay's own events, unless `source` asks for them.
@@ -33,7 +33,7 @@ pub struct Ask {
     pub limit: usize,
 }
 
-impl Ask {
+impl EventQuery {
     pub fn covers(&self, source: &str) -> bool {
         match &self.source {
             Some(wanted) => wanted == source,
@@ -44,21 +44,21 @@ impl Ask {
 
 /// A page of events with their deliveries, and where the next page begins.
 #[derive(Debug, Default)]
-pub struct Page {
+pub struct FoundEvents {
     pub rows: Vec<(EventRow, PushState)>,
     pub next: Option<ListPosition>,
 }
 
 /// The sources in the log that the caller may see.
-pub async fn visible_sources(db: &Session, sight: &Sight) -> Result<Vec<String>, Error> {
+pub async fn visible_sources(db: &Session, sight: &VisibleSources) -> Result<Vec<String>, Error> {
     let heads = crate::store::sources::heads(db).await?;
     Ok(heads.into_iter().map(|head| head.source).filter(|name| sight.covers(name)).collect())
 }
 
-pub async fn list(db: &Session, sight: &Sight, ask: &Ask) -> Result<Page, Error> {
+pub async fn list(db: &Session, sight: &VisibleSources, ask: &EventQuery) -> Result<FoundEvents, Error> {
     let mut sources = visible_sources(db, sight).await?;
     sources.retain(|source| ask.covers(source));
-    let mut page = Page::default();
+    let mut page = FoundEvents::default();
     if sources.is_empty() {
         return Ok(page);
     }
@@ -82,11 +82,11 @@ pub async fn list(db: &Session, sight: &Sight, ask: &Ask) -> Result<Page, Error>
 /// The event after this one in the list that `ask` describes.
 pub async fn older(
     db: &Session,
-    sight: &Sight,
-    ask: &Ask,
+    sight: &VisibleSources,
+    ask: &EventQuery,
     event: &ListPosition,
 ) -> Result<Option<EventRow>, Error> {
-    let page = list(db, sight, &Ask { behind: Some(event.clone()), limit: 1, ..ask.clone() }).await?;
+    let page = list(db, sight, &EventQuery { behind: Some(event.clone()), limit: 1, ..ask.clone() }).await?;
     Ok(page.rows.into_iter().next().map(|(row, _)| row))
 }
 
@@ -100,15 +100,15 @@ const MAX_PERIODS: usize = 20;
 /// event of one period after the other. None if there is no newer event, or none close by.
 pub async fn newer(
     db: &Session,
-    sight: &Sight,
-    ask: &Ask,
+    sight: &VisibleSources,
+    ask: &EventQuery,
     event: &ListPosition,
 ) -> Result<Option<EventRow>, Error> {
     let end = ask.to.unwrap_or_else(OffsetDateTime::now_utc);
     let (mut from, mut period) = (event.at.max(ask.from.unwrap_or(event.at)), FIRST_PERIOD);
     for _ in 0..MAX_PERIODS {
         let to = from.saturating_add(period).min(end.saturating_add(FIRST_PERIOD));
-        let part = Ask {
+        let part = EventQuery {
             from: Some(from),
             to: Some(ask.to.map_or(to, |end| end.min(to))),
             limit: 100,
@@ -133,7 +133,7 @@ pub async fn newer(
 
 struct Reader<'a> {
     db: &'a Session,
-    ask: &'a Ask,
+    ask: &'a EventQuery,
     sources: &'a [String],
     looked_at: usize,
     behind: Option<ListPosition>,
@@ -141,7 +141,7 @@ struct Reader<'a> {
 
 impl Reader<'_> {
     /// Adds the events of a day to the page. If the page is full or enough rows were read, returns where to continue.
-    async fn day(&mut self, day: Day, page: &mut Page) -> Result<Option<ListPosition>, Error> {
+    async fn day(&mut self, day: Day, page: &mut FoundEvents) -> Result<Option<ListPosition>, Error> {
         loop {
             let filtered = !self.ask.search.is_empty() || self.ask.push.is_some();
             let missing = self.ask.limit - page.rows.len();

@@ -1,7 +1,7 @@
 //! Finds events in the search index, newest first.
 
 use crate::search::Term;
-use crate::search::postings::{BLOCK, PIECE, Places, block_end, slice_of};
+use crate::search::postings::{BLOCK, EventSet, PIECE, block_end, slice_of};
 use crate::store::StoreError;
 use crate::store::events::Range;
 use crate::store::index::{self, Part};
@@ -57,10 +57,10 @@ fn in_range<'a>(
     terms: &[Term],
     range: &Range,
 ) -> impl Iterator<Item = i64> {
-    let mut by_block: BTreeMap<i64, Vec<Places>> = BTreeMap::new();
+    let mut by_block: BTreeMap<i64, Vec<EventSet>> = BTreeMap::new();
     for part in parts {
         let places = by_block.entry(block_end(part.last_sequence)).or_default();
-        places.resize(terms.len(), Places::default());
+        places.resize(terms.len(), EventSet::default());
         for (term, places) in terms.iter().zip(places) {
             if part.slice == PIECE || part.slice == slice_of(*term) {
                 places.add(&part.terms, *term);
@@ -68,7 +68,7 @@ fn in_range<'a>(
         }
     }
     let (after, last) = (range.after, range.last);
-    let of_block = |(end, places): (i64, Vec<Places>)| {
+    let of_block = |(end, places): (i64, Vec<EventSet>)| {
         let all = places.into_iter().reduce(|mut all, one| {
             all.keep(&one);
             all

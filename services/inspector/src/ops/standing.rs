@@ -78,7 +78,7 @@ pub fn why(one: &Subscription, standing: &Standing, workers: usize, now: OffsetD
 #[cfg(test)]
 mod tests {
     use super::*;
-    use hooks_core::push::settings::Settings;
+    use hooks_push::settings::Settings;
     use time::Duration;
 
     fn subscription() -> Subscription {

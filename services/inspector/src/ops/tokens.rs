@@ -21,7 +21,7 @@ const LONGEST_LIFE: i64 = token::LONGEST_LIFE.as_secs() as i64;
 
 /// The properties of a new token.
 #[derive(Debug)]
-pub struct Wish {
+pub struct TokenRequest {
     pub name: String,
     pub kind: TokenKind,
     pub scopes: Vec<String>,
@@ -52,7 +52,7 @@ pub fn held_covers(person: &Person, scope: &str) -> bool {
     person.is_admin() || scope == ACCOUNT_SCOPE || person.scopes.iter().any(|known| known == scope)
 }
 
-fn check(input: &Wish) -> Result<(), Error> {
+fn check(input: &TokenRequest) -> Result<(), Error> {
     crate::auth::signup::check_name(&input.name)?;
     if input.scopes.is_empty() {
         return Err(Error::invalid("scopes: at least one is required"));
@@ -66,14 +66,14 @@ fn check(input: &Wish) -> Result<(), Error> {
 }
 
 /// Creates a token without an owner. Only administrators may do this.
-pub async fn create_system(call: &Call, input: &Wish) -> Result<(TokenRow, Secret), Error> {
+pub async fn create_system(call: &Call, input: &TokenRequest) -> Result<(TokenRow, Secret), Error> {
     check(input)?;
     create(call, input, None).await
 }
 
 /// Creates a token owned by the caller, with scopes that the caller has. A token without the scope `admin` cannot
 /// create one that has it.
-pub async fn create_own(call: &Call, mut input: Wish) -> Result<(TokenRow, Secret), Error> {
+pub async fn create_own(call: &Call, mut input: TokenRequest) -> Result<(TokenRow, Secret), Error> {
     let Some(person) = &call.who.person else { return Err(Error::Unauthorized) };
     check(&input)?;
     let lacks_admin = call.who.token.as_ref().is_some_and(|token| !token.has_scope(ADMIN_SCOPE));
@@ -91,7 +91,11 @@ pub async fn create_own(call: &Call, mut input: Wish) -> Result<(TokenRow, Secre
     create(call, &input, Some(person.id)).await
 }
 
-async fn create(call: &Call, input: &Wish, owner_id: Option<Uuid>) -> Result<(TokenRow, Secret), Error> {
+async fn create(
+    call: &Call,
+    input: &TokenRequest,
+    owner_id: Option<Uuid>,
+) -> Result<(TokenRow, Secret), Error> {
     let db = call.session().await?;
     let text = token::mint();
     let lifetime = input.lifetime.map(|seconds| seconds.min(LONGEST_LIFE) as f64);
@@ -161,7 +165,7 @@ pub async fn transfer(call: &Call, id: Uuid, owner: Option<Uuid>) -> Result<(), 
     .await
 }
 
-/// Scopes that name unconfigured sources. They are allowed, because a source may be added later, but clients are told.
+/// Scopes that name unconfigured sources. They are allowed, because a source may be added later, but they cause a warning.
 pub fn unknown_sources(call: &Call, scopes: &[String]) -> Vec<String> {
     scopes.iter().filter(|scope| !is_special(scope) && !call.state.knows_source(scope)).cloned().collect()
 }

@@ -2,7 +2,7 @@
 
 use super::fields::{choice, copyable};
 use super::layout::{detail, sentence};
-use super::sources::LIST;
+use super::links::SOURCES;
 use crate::http::{Answer, Call};
 use hooks_core::config::check_name;
 use hooks_verify::{Preset, Settings, Verifier, presets};
@@ -29,7 +29,7 @@ pub fn page(call: &Call) -> Answer {
         }
         p.faint { "Your provider is not in the list? A source can describe any signature scheme: see " code { "services/ingest/VERIFICATION.md" } "." }
     };
-    detail(call, LIST, "Add a source", content)
+    detail(call, SOURCES, "Add a source", content)
 }
 
 fn steps(call: &Call, preset: Preset, name: &str) -> Markup {

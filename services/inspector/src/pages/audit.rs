@@ -9,7 +9,7 @@ use crate::error::Error;
 use crate::http::{Answer, Call, encode};
 use crate::phrases::{counted, duration};
 use crate::store;
-use crate::store::audit::Ask;
+use crate::store::audit::AuditQuery;
 use maud::{Markup, html};
 use serde_json::Value;
 use std::collections::HashMap;
@@ -29,7 +29,7 @@ const GROUPS: [(&str, &str); 10] = [
 ];
 
 pub async fn list(call: Call) -> Result<Answer, Error> {
-    let asked = Ask { before: paging::cursor(&call)?, ..ask(&call, ROWS)? };
+    let asked = AuditQuery { before: paging::cursor(&call)?, ..ask(&call, ROWS)? };
     let db = call.session().await?;
     let found = store::audit::page(&db, &asked).await?;
     let next = found.next.map(|id| paging::link(&call, &id));

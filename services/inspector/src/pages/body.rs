@@ -1,4 +1,4 @@
-//! A body as people can read it. Whatever it is, it is text to us: it is escaped, never interpreted.
+//! Shows a body. Its content is untrusted, so it is always escaped.
 
 use super::json::Json;
 use maud::{Markup, html};
@@ -36,7 +36,7 @@ impl View {
     }
 }
 
-/// The views that this body has, the most telling first.
+/// The available views of this body, the most useful first.
 pub fn views(content_type: &str, body: &[u8]) -> Vec<View> {
     let mut views = Vec::new();
     if is_image(content_type) {
@@ -84,7 +84,7 @@ fn pretty(text: &str) -> Markup {
     }
 }
 
-/// The largest place up to `most` where a text can be cut.
+/// The last character boundary at or before `most`.
 fn boundary(text: &str, most: usize) -> usize {
     (0..=most.min(text.len())).rev().find(|at| text.is_char_boundary(*at)).unwrap_or(0)
 }

@@ -1,14 +1,15 @@
 //! Compares two events field by field.
 
-use super::event::{MAX_BODY, name_of, path_of};
 use super::json::Json;
 use super::layout::detail;
+use super::links::{name_of, path_of};
 use super::replay::chosen;
+use super::story::MAX_BODY;
 use super::words::duration;
 use crate::api::events::{content_type, find, find_one};
 use crate::error::Error;
 use crate::http::{Answer, Call};
-use crate::ops::events::{Ask, list};
+use crate::ops::events::{EventQuery, list};
 use crate::phrases::{counted, grouped};
 use crate::search::Search;
 use crate::store::events::ListPosition;
@@ -96,7 +97,7 @@ fn numbered(fields: impl Iterator<Item = Named>) -> Vec<Named> {
 /// The event before this one that has the same type.
 async fn previous(call: &Call, event: &Event) -> Result<Option<(String, i64)>, Error> {
     let kind = event.event_type.clone();
-    let ask = Ask {
+    let ask = EventQuery {
         source: Some(event.source.clone()),
         search: kind.iter().fold(Search::default(), |search, kind| search.and(kind)),
         behind: Some(ListPosition {
@@ -105,7 +106,7 @@ async fn previous(call: &Call, event: &Event) -> Result<Option<(String, i64)>, E
             sequence: event.sequence,
         }),
         limit: 50,
-        ..Ask::default()
+        ..EventQuery::default()
     };
     let page = list(&*call.reader().await?, &call.who.sight(), &ask).await?;
     let same = page.rows.into_iter().map(|(row, _)| row).find(|row| row.event_type == kind);

@@ -7,7 +7,7 @@ use maud::{Markup, html};
 
 /// A longer body goes into the command as a file.
 const LONGEST_IN_COMMAND: usize = 100_000;
-/// The command's own business.
+/// Headers that curl sets itself.
 const LEFT_OUT: [&str; 5] = ["host", "content-length", "connection", "transfer-encoding", "accept-encoding"];
 
 /// The command. A body that cannot be part of it has to be downloaded.

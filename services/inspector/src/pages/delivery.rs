@@ -1,9 +1,8 @@
 //! One delivery: its result, and every attempt.
 
-use super::event::path_of;
-use super::events;
 use super::fields::copyable;
 use super::layout::detail;
+use super::links::{EVENT_FILTERS, path_of};
 use super::outcome::{response, status};
 use super::result;
 use super::words::{Tone, badge, exact, full, full_or, sign, took, when};
@@ -94,7 +93,7 @@ fn facts(found: &Detail) -> Markup {
 /// Where an action leads: to the event's page if it was started there, else to the delivery.
 fn back(call: &Call, found: &Detail, done: &str) -> Answer {
     let one = &found.delivery;
-    let query = call.query.only(&events::FILTERS).with("done", Some(done));
+    let query = call.query.only(&EVENT_FILTERS).with("done", Some(done));
     Answer::see(match call.query.get("back") {
         Some("event") => path_of(&one.source, one.sequence, &query),
         _ => format!("/deliveries/{}?done={done}", encode(&one.id)),

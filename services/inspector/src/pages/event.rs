@@ -2,119 +2,19 @@
 
 use super::fields::copyable;
 use super::layout::detail;
+use super::links::{EVENT_FILTERS, name_of, path_of};
+use super::story::{MAX_BODY, Story};
 use super::tree::Finder;
 use super::words::{Tone, exact, full, full_or, sentence_case, sign, size, when};
 use super::{events, payload, replay, result, timeline};
-use crate::api::deliveries::details;
 use crate::api::events::find;
-use crate::api::standing::status;
 use crate::error::Error;
 use crate::http::{Answer, Call, encode};
 use crate::ops::events::{newer, older};
-use crate::ops::filter::exclusions;
-use crate::ops::push::deliveries::Detail;
-use crate::ops::push::subscriptions::{self, Subscription};
-use crate::store;
-use crate::store::audit::AuditRow;
 use crate::store::events::{EventRow, ListPosition};
-use crate::store::listeners::Listener;
 use hooks_core::config::SYSTEM_SOURCE;
-use hooks_core::duplicates::Duplicates;
 use hooks_core::event::Event;
-use hooks_filter::Exclusion;
 use maud::{Markup, html};
-use std::collections::HashMap;
-
-/// Larger bodies can only be downloaded.
-pub const MAX_BODY: i64 = 1 << 20;
-
-/// An event and everything that happened to it.
-#[derive(Debug)]
-pub struct Story {
-    pub event: Event,
-    pub body_bytes: i64,
-    pub deliveries: Vec<Detail>,
-    /// Subscriptions that have not reached the event yet, each with its status.
-    pub ahead: Vec<(Subscription, String)>,
-    /// Subscriptions without a delivery whose filter excludes the event now, each with the condition that does.
-    pub filtered: Vec<(Subscription, Exclusion)>,
-    pub subscriptions: Vec<Subscription>,
-    pub listeners: Vec<Listener>,
-    pub duplicates: Duplicates,
-    /// What operators did with it. Only for administrators.
-    pub actions: Vec<AuditRow>,
-}
-
-impl Story {
-    async fn read(call: &Call) -> Result<Self, Error> {
-        let (event, body_bytes) = find(call, MAX_BODY).await?;
-        let db = call.session().await?;
-        let (source, sequence) = (event.source.as_str(), event.sequence);
-        let ids = store::deliveries::ids_of_event(&db, source, sequence).await?;
-        let subscriptions = subscriptions::list(&db, Some(source)).await?;
-        let listeners = store::listeners::listeners(&db, Some(source)).await?;
-        let duplicates = store::events::duplicates(&db, source, sequence).await?;
-        let subjects: Vec<String> = ids.iter().cloned().chain([format!("{source}/{sequence}")]).collect();
-        let actions = match call.who.is_admin() {
-            true => store::audit::of_subjects(&db, &subjects).await?,
-            false => Vec::new(),
-        };
-        let deliveries = details(call, &ids).await?;
-        let has_it =
-            |id: &str| deliveries.iter().any(|detail: &Detail| detail.delivery.subscription_id == id);
-        let without: Vec<Subscription> =
-            subscriptions.iter().filter(|one| !has_it(&one.id)).cloned().collect();
-        let mut excluded = HashMap::new();
-        if without.iter().any(|one| one.settings.r#where.is_some()) {
-            let whole = match body_bytes > MAX_BODY {
-                true => store::events::show(&db, source, sequence, i64::MAX).await?.map(|(event, _)| event),
-                false => Some(event.clone()),
-            };
-            excluded = exclusions(whole.ok_or(Error::NotFound("event"))?, &without).await;
-        }
-        let behind = without.iter().filter(|one| one.cursor < sequence && !excluded.contains_key(&one.id));
-        let behind: Vec<&Subscription> = behind.collect();
-        let status = if behind.is_empty() { Vec::new() } else { status(&db, &behind).await? };
-        let ahead = behind.into_iter().cloned().zip(status.into_iter().map(|(_, why)| why)).collect();
-        let filtered = without.iter().filter_map(|one| Some((one.clone(), excluded.remove(&one.id)?)));
-        let filtered = filtered.collect();
-        Ok(Self {
-            event,
-            body_bytes,
-            deliveries,
-            ahead,
-            filtered,
-            subscriptions,
-            listeners,
-            duplicates,
-            actions,
-        })
-    }
-
-    /// The listeners that the event was or will be sent to. Whether a listener got events from before it connected is
-    /// not known.
-    pub fn targeted_listeners(&self) -> impl Iterator<Item = &Listener> {
-        let event = &self.event;
-        self.listeners.iter().filter(|one| one.cursor < event.sequence || one.since <= event.received_at)
-    }
-
-    /// Seconds until the page asks again how the event stands.
-    fn pause(&self) -> i32 {
-        let is_open = |detail: &Detail| matches!(detail.delivery.state.as_str(), "pending" | "processing");
-        if !self.ahead.is_empty() || self.deliveries.iter().any(is_open) { 2 } else { 15 }
-    }
-}
-
-/// The type, or what is known of the request.
-pub fn name_of(event_type: Option<&str>, method: &str) -> String {
-    event_type.map_or_else(|| format!("{method}, no type"), str::to_owned)
-}
-
-/// The path of an event's page. `query` keeps the filter of the list that led there.
-pub fn path_of(source: &str, sequence: i64, query: &str) -> String {
-    let mark = if query.is_empty() { "" } else { "?" };
-    format!("/events/{}/{sequence}{mark}{query}", encode(source))
-}
 
 pub async fn show(call: Call) -> Result<Answer, Error> {
     let story = Story::read(&call).await?;
@@ -139,7 +39,7 @@ pub async fn show(call: Call) -> Result<Answer, Error> {
             @if !call.incoming.is_background() { (neighbours(&call, event).await?) }
         }
     };
-    let list = format!("/events?{}", call.query.only(&events::FILTERS));
+    let list = format!("/events?{}", call.query.only(&EVENT_FILTERS));
     let list = ("Events", list.trim_end_matches('?'));
     Ok(detail(&call, list, &name_of(event.event_type.as_deref(), &event.method), content))
 }
@@ -165,7 +65,7 @@ fn about(call: &Call, story: &Story) -> Markup {
 async fn neighbours(call: &Call, event: &Event) -> Result<Markup, Error> {
     let at = ListPosition { at: event.received_at, source: event.source.clone(), sequence: event.sequence };
     let (db, sight) = (call.reader().await?, call.who.sight());
-    let query = call.query.only(&[&events::FILTERS[..], &["view"]].concat()).to_string();
+    let query = call.query.only(&[&EVENT_FILTERS[..], &["view"]].concat()).to_string();
     let link = |row: Option<EventRow>, key: &str, text: &str| {
         let href = row.map(|row| path_of(&row.source, row.sequence, &query));
         html! { @match href {

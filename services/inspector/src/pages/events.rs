@@ -1,8 +1,8 @@
 //! The list of events: searched, filtered, live.
 
-use super::event::{name_of, path_of};
 use super::fields::{moment, paging as paging_links};
 use super::layout::{page_with, tabs};
+use super::links::{EVENT_FILTERS, name_of, path_of};
 use super::words::{size, when};
 use super::{outcome, searches};
 use crate::api::events::{ask, key_of, place_of};
@@ -10,7 +10,7 @@ use crate::api::live::stream_events;
 use crate::api::paging;
 use crate::error::Error;
 use crate::http::{Answer, Call, Pairs, encode};
-use crate::ops::events::{Ask, Page, list as read};
+use crate::ops::events::{EventQuery, FoundEvents, list as read};
 use crate::ops::position::Position;
 use crate::store::events::{EventRow, PushState};
 use crate::store::sources::{Head, heads};
@@ -18,8 +18,6 @@ use maud::{Markup, html};
 use time::{Duration, OffsetDateTime};
 
 const ROWS: usize = 50;
-/// What the list can be narrowed by. The pages of its events keep these parameters.
-pub const FILTERS: [&str; 6] = ["source", "q", "push", "last", "from", "to"];
 const STATES: [(Option<&str>, &str); 4] = [
     (None, "All"),
     (Some("failed"), "Failed"),
@@ -35,10 +33,10 @@ pub async fn list(call: Call) -> Result<Answer, Error> {
     // Read the heads before the rows, so that the live stream may repeat an event but never skips one.
     let mut heads = heads(&db).await?;
     heads.retain(|head| sight.covers(&head.source));
-    let query = call.query.only(&FILTERS);
+    let query = call.query.only(&EVENT_FILTERS);
     let (found, complaint) = match filter_of(&query, ROWS) {
         Ok(asked) => {
-            let asked = Ask { behind: place_of(paging::cursor(&call)?)?, ..asked };
+            let asked = EventQuery { behind: place_of(paging::cursor(&call)?)?, ..asked };
             (Some(read(&db, &sight, &asked).await?), None)
         }
         Err(error) => (None, Some(error.to_string())),
@@ -81,22 +79,22 @@ pub async fn list(call: Call) -> Result<Answer, Error> {
 }
 
 /// Says how far a search went that stopped before the page was full.
-fn searched_back_to(page: &Page) -> Markup {
+fn searched_back_to(page: &FoundEvents) -> Markup {
     html! { @if let Some(end) = page.next.as_ref().filter(|_| page.rows.len() < ROWS) {
         span.hint { "Searched back to " (when(end.at)) "." }
     } }
 }
 
 /// The filter of the list. The relay's own events are hidden among those of providers.
-pub fn filter_of(query: &Pairs, limit: usize) -> Result<Ask, Error> {
-    Ok(Ask { without_system: true, ..ask(&query.only(&FILTERS), limit)? })
+pub fn filter_of(query: &Pairs, limit: usize) -> Result<EventQuery, Error> {
+    Ok(EventQuery { without_system: true, ..ask(&query.only(&EVENT_FILTERS), limit)? })
 }
 
 fn nothing(call: &Call, sources: &[&str], more: bool) -> Markup {
     let own = sources.iter().find(|name| **name != hooks_core::config::SYSTEM_SOURCE);
     html! {
         @if more { "No events match in this period. Older ones may." }
-        @else if FILTERS.iter().any(|name| call.query.has(name)) {
+        @else if EVENT_FILTERS.iter().any(|name| call.query.has(name)) {
             "No events match. " a href="/events" { "Clear filters" }
             @if call.query.has("q") {
                 br; "A word finds an event id or an event type. To search for a field, use " code { "body.FIELD=VALUE" } " or " code { "headers.NAME=VALUE" } "."
@@ -106,7 +104,7 @@ fn nothing(call: &Call, sources: &[&str], more: bool) -> Markup {
     }
 }
 
-/// Where the page hears of new events: with the same filter, except for the state of their deliveries, which new events
+/// The page's stream of new events. It has the same filter, except for the state of their deliveries, which new events
 /// do not have yet. With that filter, and on older pages, new events are only counted.
 struct Live {
     stream: String,
@@ -125,14 +123,14 @@ impl Live {
         Self {
             stream: path("/events/live", &["source", "q", "from", "to"]),
             after: Position::of(heads.iter().map(|head| (head.source.as_str(), head.sequence))),
-            newest: only_counts.then(|| path("/events", &FILTERS)),
+            newest: only_counts.then(|| path("/events", &EVENT_FILTERS)),
         }
     }
 }
 
 /// The views of the list by state. Rejected requests have a page of their own.
 pub fn states(call: &Call) -> Markup {
-    let query = call.query.only(&FILTERS);
+    let query = call.query.only(&EVENT_FILTERS);
     let on_rejected = call.incoming.path == "/rejected";
     let mut links: Vec<(String, &str, bool)> = Vec::new();
     for (state, name) in STATES {
@@ -147,8 +145,8 @@ pub fn states(call: &Call) -> Markup {
 
 /// One search box, and everything else as links or choices beside it.
 fn filters(call: &Call, sources: &[&str]) -> Markup {
-    let query = call.query.only(&FILTERS);
-    let active = FILTERS.iter().filter(|name| **name != "q" && query.has(name)).count();
+    let query = call.query.only(&EVENT_FILTERS);
+    let active = EVENT_FILTERS.iter().filter(|name| **name != "q" && query.has(name)).count();
     html! {
         form.search method="get" action="/events" role="search" {
             input type="search" name="q" value=(query.get("q").unwrap_or_default()) maxlength="1000" aria-label="Search"
@@ -161,8 +159,8 @@ fn filters(call: &Call, sources: &[&str]) -> Markup {
         }
         div.filters id="filters" popover {
             (states(call))
-            (choose(call, "/events", &FILTERS, "source", "Source", &std::iter::once(("", "All sources")).chain(sources.iter().map(|name| (*name, *name))).collect::<Vec<_>>()))
-            (periods(call, "/events", &FILTERS))
+            (choose(call, "/events", &EVENT_FILTERS, "source", "Source", &std::iter::once(("", "All sources")).chain(sources.iter().map(|name| (*name, *name))).collect::<Vec<_>>()))
+            (periods(call, "/events", &EVENT_FILTERS))
         }
     }
 }
@@ -245,7 +243,7 @@ fn row(event: &EventRow, push: &PushState, query: &str) -> Markup {
 /// New rows for open pages, as HTML in JSON.
 pub async fn live(call: Call) -> Result<Answer, Error> {
     let show = |call: &Call, event: &EventRow, push: &PushState| {
-        let query = call.query.only(&FILTERS).to_string();
+        let query = call.query.only(&EVENT_FILTERS).to_string();
         serde_json::json!({"row": row(event, push, &query).into_string()}).to_string()
     };
     let ask = filter_of(&call.query, 0)?;

@@ -3,6 +3,7 @@
 use super::layout::csrf;
 use crate::http::Call;
 use maud::{Markup, html};
+use serde_json::Value;
 use time::macros::format_description;
 
 /// A field with fixed choices.
@@ -79,4 +80,30 @@ pub fn paging(call: &Call, next: Option<&str>) -> Markup {
         @if call.query.has("cursor") { a.button href=(first) { "Newest" } }
         @if let Some(href) = next { a.button href=(href) rel="next" { "Older" } }
     } } }
+}
+
+pub const SIGNING: [(&str, &str); 2] = [
+    ("hooks", "hooks (header X-Hooks-Signature)"),
+    ("standard_webhooks", "Standard Webhooks (header webhook-signature)"),
+];
+
+pub const SIGNATURE_HINT: &str = "How your service checks that a request comes from this relay.";
+
+/// A filter as it was written.
+pub fn filter_text(filter: &Value) -> String {
+    filter.as_str().map_or_else(|| filter.to_string(), str::to_owned)
+}
+
+/// A filter that was entered in a form. Without a filter, null.
+pub fn read_filter(text: &str) -> Value {
+    let json = text.trim_start().starts_with('{').then(|| serde_json::from_str(text).ok()).flatten();
+    json.unwrap_or_else(|| if text.trim().is_empty() { Value::Null } else { text.trim().into() })
+}
+
+pub fn filter_field(value: &str) -> Markup {
+    field("where", "Filter", "Only matching events are sent. Leave empty for all events.", |id, hint| {
+        html! {
+            input id=(id) aria-describedby=(hint) name="where" value=(value) maxlength="8192" placeholder="type=push body.amount>=1000" autocomplete="off" spellcheck="false";
+        }
+    })
 }

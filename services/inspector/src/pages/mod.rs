@@ -1,5 +1,5 @@
-//! The pages: plain HTML made here, over the same functions as the API. A form leads back to a page; everything works
-//! without scripts but the live list and copying.
+//! The pages: HTML rendered on the server, from the same functions as the API. Only the live list and the copy
+//! buttons need scripts.
 
 mod account;
 mod add_source;
@@ -18,6 +18,7 @@ mod fields;
 mod first_run;
 mod json;
 mod layout;
+mod links;
 mod outcome;
 mod overview;
 mod payload;
@@ -30,6 +31,7 @@ mod result;
 mod searches;
 mod sources;
 mod standing;
+mod story;
 mod subscription;
 mod timeline;
 mod tokens;

@@ -1,4 +1,4 @@
-//! How deliveries went, in words with a sign.
+//! The results of deliveries, as text with a symbol.
 
 use super::words::{Tone, sentence_case, sign};
 use crate::store::deliveries::Delivery;

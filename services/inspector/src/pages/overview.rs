@@ -3,6 +3,7 @@
 use super::first_run;
 use super::layout::{finding, page_with, sentence};
 use super::plot::{self, Span, Unit};
+use super::rejected::stored;
 use super::sources::provider;
 use super::standing::{Board, Row, needs_attention};
 use super::words::{Tone, badge, count, duration, grouped, status, when, when_or};
@@ -253,11 +254,6 @@ fn is_missing(one: &Instance, all: &[Instance]) -> bool {
     let replaces =
         |other: &Instance| other.alive && other.service == one.service && other.started_at > one.seen_at;
     !one.alive && !all.iter().any(replaces)
-}
-
-/// A number of stored rejected requests. There may have been more than ingest stores.
-pub fn stored(count: i64) -> String {
-    if count >= MAX_STORED { format!("{MAX_STORED}+") } else { count.to_string() }
 }
 
 async fn subscription_trouble(call: &Call, row: &Row, detailed: bool) -> Result<Markup, Error> {

@@ -1,12 +1,13 @@
 //! The payload of an event in several views, its headers, and the request as a command.
 
 use super::body::{self, View};
-use super::event::{MAX_BODY, Story};
+use super::curl;
 use super::fields::copy;
 use super::json::Json;
+use super::links::EVENT_FILTERS;
+use super::story::{MAX_BODY, Story};
 use super::tree::Finder;
 use super::words::size;
-use super::{curl, events};
 use crate::api::events::content_type;
 use crate::http::Call;
 use crate::schemes::MASK;
@@ -51,7 +52,7 @@ pub fn show(call: &Call, story: &Story, finder: &Finder<'_>, here: &str) -> Mark
     let asked = call.query.get("view");
     let chosen = tabs.iter().copied().find(|tab| asked == Some(tab.name())).unwrap_or(tabs[0]);
     let link =
-        |tab: Tab| format!("{here}?{}", call.query.only(&events::FILTERS).with("view", Some(tab.name())));
+        |tab: Tab| format!("{here}?{}", call.query.only(&EVENT_FILTERS).with("view", Some(tab.name())));
     html! { section.payload aria-labelledby="payload-title" {
         div.head {
             h2 id="payload-title" { "Payload" }

@@ -106,16 +106,16 @@ pub fn lines(name: &str, points: &[Point], second: (&str, &[Point]), unit: Unit,
     }
     let top = unit.top(highest(&first).max(highest(&second)));
     let (area, path) = trace(&first, top, span);
-    let mut told = format!("max {}", unit.show(highest(&first)));
+    let mut description = format!("max {}", unit.show(highest(&first)));
     let mut drawn = html! { path.area d=(area) {} path.line d=(path) {} };
-    let mut legend = html! { (told) };
+    let mut legend = html! { (description) };
     if highest(&second) > 0.0 {
         let also = format!("{label}: max {}", unit.show(highest(&second)));
         legend = html! { (legend) " · " span.second { (also) } };
-        told = format!("{told}, {also}");
+        description = format!("{description}, {also}");
         drawn = html! { (drawn) path.line.second d=(trace(&second, top, span).1) {} };
     }
-    frame(name, &told, legend, &[unit.show(top), unit.show(top / 2.0), "0".to_owned()], span, drawn)
+    frame(name, &description, legend, &[unit.show(top), unit.show(top / 2.0), "0".to_owned()], span, drawn)
 }
 
 /// The area below a line and the line itself. Both are interrupted where samples are missing.
@@ -148,7 +148,7 @@ pub fn attempts(name: &str, recent: &[Recent]) -> Markup {
     let most = recent.iter().map(seconds).fold(0.001, f64::max);
     let top = Unit::Seconds.top(most);
     let succeeded = recent.iter().filter(|one| one.succeeded).count();
-    let told = format!(
+    let description = format!(
         "{} of {} succeeded, slowest {}",
         percent(succeeded as i64, recent.len() as i64),
         grouped(recent.len() as i64),
@@ -167,11 +167,18 @@ pub fn attempts(name: &str, recent: &[Recent]) -> Markup {
     };
     let drawn = html! { path.ok d=(path(true)) {} path.no d=(path(false)) {} };
     let y = [duration(top), duration(top / 2.0), "0".to_owned()];
-    frame(name, &told, html! { (told) }, &y, span, drawn)
+    frame(name, &description, html! { (description) }, &y, span, drawn)
 }
 
-/// `told` describes the plot for screen readers; `legend` shows the same to others.
-fn frame(name: &str, told: &str, legend: Markup, y: &[String; 3], span: Span, drawn: Markup) -> Markup {
+/// `description` describes the plot for screen readers; `legend` shows the same to others.
+fn frame(
+    name: &str,
+    description: &str,
+    legend: Markup,
+    y: &[String; 3],
+    span: Span,
+    drawn: Markup,
+) -> Markup {
     let grid = format!(
         "<path class=\"grid\" d=\"M0 0H{WIDTH}M0 {}H{WIDTH}\"/><path class=\"axis\" d=\"M0 {HEIGHT}H{WIDTH}\"/>",
         HEIGHT / 2.0
@@ -179,7 +186,7 @@ fn frame(name: &str, told: &str, legend: Markup, y: &[String; 3], span: Span, dr
     html! { figure.plot.card {
         figcaption { strong { (name) } span { (legend) } }
         div.y aria-hidden="true" { @for label in y { span { (label) } } }
-        svg viewBox=(format!("0 0 {WIDTH} {HEIGHT}")) preserveAspectRatio="none" role="img" aria-label=(format!("{name}: {told}")) {
+        svg viewBox=(format!("0 0 {WIDTH} {HEIGHT}")) preserveAspectRatio="none" role="img" aria-label=(format!("{name}: {description}")) {
             (PreEscaped(grid)) (drawn)
         }
         div.x aria-hidden="true" { @for label in span.labels() { (label) } }

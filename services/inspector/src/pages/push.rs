@@ -1,9 +1,9 @@
 //! Push subscriptions: the list, creating one, and actions on one.
 
-use super::fields::{copyable, field, select};
+use super::fields::{SIGNATURE_HINT, SIGNING, copyable, field, filter_field, read_filter, select};
 use super::layout::{complaint, csrf, detail, page_with, sentence};
+use super::links::SUBSCRIPTIONS;
 use super::standing::Board;
-use super::subscription::{filter_field, read_filter};
 use crate::api::push::{find, make, notes, read_wish, reason_of, rotate as rotate_secret, visible};
 use crate::error::Error;
 use crate::http::{Answer, Call, Pairs, encode};
@@ -15,22 +15,16 @@ use hooks_core::Secret;
 use maud::{Markup, html};
 use serde_json::{Map, Value};
 
-pub const LIST: (&str, &str) = ("Subscriptions", "/push");
-pub const SIGNING: [(&str, &str); 2] = [
-    ("hooks", "hooks (header X-Hooks-Signature)"),
-    ("standard_webhooks", "Standard Webhooks (header webhook-signature)"),
-];
-
 pub async fn list(call: Call) -> Result<Answer, Error> {
     if call.who.is_admin() && call.query.raw("new").is_some() {
-        return Ok(detail(&call, LIST, "New subscription", create_form(&call, &call.query, None)));
+        return Ok(detail(&call, SUBSCRIPTIONS, "New subscription", create_form(&call, &call.query, None)));
     }
     let board = Board::of(&call, visible(&call, None).await?).await?;
     let new = html! { @if call.who.is_admin() && !board.rows.is_empty() { a.button.first href="/push?new" { "New subscription" } } };
-    Ok(page_with(&call, LIST.0, new, board.table(none(&call))))
+    Ok(page_with(&call, SUBSCRIPTIONS.0, new, board.table(none(&call))))
 }
 
-/// Stands in an empty list of subscriptions.
+/// The content of an empty list of subscriptions.
 pub fn none(call: &Call) -> Markup {
     html! {
         "Send every event of a source to a URL, with retries. "
@@ -62,14 +56,13 @@ fn create_form(call: &Call, given: &Pairs, error: Option<&Error>) -> Markup {
     }
 }
 
-pub const SIGNATURE_HINT: &str = "How your service checks that a request comes from this relay.";
-
 pub async fn create(call: Call) -> Result<Answer, Error> {
     let form = call.form()?;
     match try_create(&call, &form).await {
         Ok((made, secret)) => secret_page(&call, &made, &secret).await,
         Err(error) if error.status() < 500 => {
-            let again = detail(&call, LIST, "New subscription", create_form(&call, &form, Some(&error)));
+            let again =
+                detail(&call, SUBSCRIPTIONS, "New subscription", create_form(&call, &form, Some(&error)));
             Ok(Answer { status: error.status(), ..again })
         }
         Err(error) => Err(error),
@@ -102,7 +95,7 @@ async fn secret_page(call: &Call, one: &Subscription, secret: &Secret) -> Result
             a.button href=(format!("/push/{}", one.id)) { "View subscription" }
         }
     };
-    Ok(detail(call, LIST, &one.settings.name, content))
+    Ok(detail(call, SUBSCRIPTIONS, &one.settings.name, content))
 }
 
 fn back(call: &Call, done: &str) -> Answer {

@@ -152,3 +152,8 @@ fn body_card(one: &Rejected, request: &Request) -> Markup {
         (body::show(view, &request.body, ""))
     } }
 }
+
+/// A number of stored rejected requests. There may have been more than ingest stores.
+pub fn stored(count: i64) -> String {
+    if count >= MAX_STORED { format!("{MAX_STORED}+") } else { count.to_string() }
+}

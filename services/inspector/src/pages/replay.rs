@@ -1,8 +1,8 @@
 //! Sends stored events again: one from its page, or several from the list.
 
-use super::event::{Story, path_of};
-use super::events::FILTERS;
 use super::layout::{csrf, detail};
+use super::links::{EVENT_FILTERS, path_of};
+use super::story::Story;
 use crate::api::push::visible;
 use crate::error::Error;
 use crate::http::{Answer, Call, Pairs};
@@ -31,7 +31,7 @@ pub fn of_event(call: &Call, story: &Story, here: &str) -> Markup {
     let missing = story.subscriptions.iter().find(|one| !has_it(one));
     html! { @if may_replay(call) { details.menu id="replay" {
         summary.button { "Replay…" }
-        form.card method="post" action=(format!("{here}/replay?{}", call.query.only(&FILTERS))) {
+        form.card method="post" action=(format!("{here}/replay?{}", call.query.only(&EVENT_FILTERS))) {
             (csrf(&call.who))
             (targets(call, &story.subscriptions, missing.map(|one| one.id.as_str()), story.listeners.len(), true))
             div.buttons { button { "Replay" } }
@@ -93,7 +93,7 @@ pub async fn one(call: Call) -> Result<Answer, Error> {
             }
         }
     }
-    let query = call.query.only(&FILTERS).with("done", Some("replayed"));
+    let query = call.query.only(&EVENT_FILTERS).with("done", Some("replayed"));
     Ok(Answer::see(path_of(&source, sequence, &query)))
 }
 

@@ -1,10 +1,10 @@
 //! The result of an event: who has it, who does not and why, and a button that sends it again.
 
-use super::event::{Story, path_of};
-use super::events::FILTERS;
 use super::fields::button;
 use super::layout::{csrf, finding};
+use super::links::{EVENT_FILTERS, path_of};
 use super::outcome::{response, tone};
+use super::story::Story;
 use super::words::{Tone, took};
 use crate::http::{Call, encode};
 use crate::ops::push::deliveries::Detail;
@@ -64,7 +64,7 @@ pub fn show(call: &Call, story: &Story) -> Markup {
 fn send_now(call: &Call, story: &Story, one: &Subscription) -> Markup {
     let is_active = one.state == "active";
     let here = path_of(&story.event.source, story.event.sequence, "");
-    let query = call.query.only(&FILTERS);
+    let query = call.query.only(&EVENT_FILTERS);
     html! { @if call.who.is_admin() && !is_active { (paused()) } @else if call.who.is_admin() && !one.settings.ordered {
         form.inline method="post" action=(format!("{here}/replay?{query}")) {
             (csrf(&call.who))
@@ -105,7 +105,7 @@ pub fn line(call: &Call, detail: &Detail, is_first: bool) -> Markup {
     finding(tone(&one.state), words, buttons(call, detail, is_first))
 }
 
-/// Stands where the button of an active subscription is.
+/// Replaces the button if the subscription is not active.
 fn paused() -> Markup {
     html! { small { "Resume the subscription first." } button disabled { "Retry now" } }
 }
@@ -114,7 +114,7 @@ fn paused() -> Markup {
 pub fn buttons(call: &Call, detail: &Detail, is_first: bool) -> Markup {
     let one = &detail.delivery;
     let from_event = call.incoming.path.starts_with("/events/");
-    let query = call.query.only(&FILTERS).with("back", from_event.then_some("event"));
+    let query = call.query.only(&EVENT_FILTERS).with("back", from_event.then_some("event"));
     let action = |name: &str| format!("/deliveries/{}/{name}?{query}", one.id);
     let may = call.who.is_admin() && one.subscription_state != "deleted";
     let class = if is_first { "first" } else { "" };
@@ -125,7 +125,7 @@ pub fn buttons(call: &Call, detail: &Detail, is_first: bool) -> Markup {
     } }
 }
 
-/// How a connected listener stands to the event. Whether its application accepted the event is not known.
+/// Whether a connected listener has received the event. Whether its application accepted the event is not known.
 fn listener(one: &Listener, sequence: i64) -> Markup {
     let name = one.token_name.as_deref().unwrap_or("A listener");
     match sequence - one.cursor {

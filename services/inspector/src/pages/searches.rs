@@ -1,7 +1,7 @@
 //! Saved searches: links above the list of events.
 
-use super::events::FILTERS;
 use super::layout::csrf;
+use super::links::EVENT_FILTERS;
 use crate::error::Error;
 use crate::http::{Answer, Call, Pairs};
 use crate::search::Search;
@@ -14,7 +14,7 @@ use uuid::Uuid;
 pub async fn show(call: &Call, db: &Session) -> Result<Markup, Error> {
     let (Some(person), Some(_)) = (&call.who.person, &call.who.browser) else { return Ok(html! {}) };
     let saved = searches::list(db, person.id).await?;
-    let present = call.query.only(&FILTERS).to_string();
+    let present = call.query.only(&EVENT_FILTERS).to_string();
     let is_new = !present.is_empty() && saved.iter().all(|one| one.query != present);
     let filter = call
         .query
@@ -58,7 +58,7 @@ pub async fn save(call: Call) -> Result<Answer, Error> {
     if !(1..=60).contains(&name.chars().count()) {
         return Err(Error::invalid("name: must have 1 to 60 characters"));
     }
-    let query = Pairs::parse(form.get("query").unwrap_or_default()).only(&FILTERS).to_string();
+    let query = Pairs::parse(form.get("query").unwrap_or_default()).only(&EVENT_FILTERS).to_string();
     if query.is_empty() || query.len() > 4_000 {
         return Err(Error::invalid("query: must have a filter, and at most 4,000 characters"));
     }

@@ -2,8 +2,9 @@
 
 use super::fields::{button, copyable};
 use super::layout::{detail_with, finding, page_with, sentence};
-use super::overview::stored;
+use super::links::SOURCES;
 use super::plot::{self, Span, Unit};
+use super::rejected::stored;
 use super::words::{Tone, full, grouped, status, when};
 use super::{add_source, rejected};
 use crate::api::sources::{Listener, Source, SourceDetail, find, open_renewal, visible, visible_listeners};
@@ -17,11 +18,10 @@ use hooks_core::config::SYSTEM_SOURCE;
 use maud::{Markup, html};
 use time::{Duration, OffsetDateTime};
 
-pub const LIST: (&str, &str) = ("Sources", "/sources");
 /// The provider of a source whose verifier is not a preset.
 const CUSTOM: &str = "Custom";
 
-/// The name of the provider, as far as the verifier tells it.
+/// The name of the provider, if the verifier is a preset.
 pub fn provider(source: &Source) -> &str {
     match source.verifier.as_deref() {
         Some(name) => hooks_verify::preset(name).map_or(CUSTOM, |preset| preset.title),
@@ -75,7 +75,7 @@ pub async fn list(call: Call) -> Result<Answer, Error> {
         p.faint { "Programs that receive events now, such as " code { "hooksctl forward" } "." }
         (listener_table(&listeners, &sources, None))
     };
-    Ok(page_with(&call, LIST.0, add, content))
+    Ok(page_with(&call, SOURCES.0, add, content))
 }
 
 fn last_event(source: &Source) -> Markup {
@@ -123,7 +123,7 @@ pub async fn show(call: Call) -> Result<Answer, Error> {
         (listener_table(&listeners, &[], Some(&name)))
     };
     let events = html! { a.button href=(format!("/events?source={}", encode(&name))) { "View events" } };
-    Ok(detail_with(&call, LIST, &name, events, content))
+    Ok(detail_with(&call, SOURCES, &name, events, content))
 }
 
 /// Whether the source receives events, and what is wrong if it does not.

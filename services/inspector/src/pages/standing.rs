@@ -1,7 +1,7 @@
 //! The status of push subscriptions: one in tiles, many in a table.
 
+use super::fields::filter_text;
 use super::layout::finding;
-use super::subscription::filter_text;
 use super::words::{Tone, count, duration, percent, status};
 use crate::api::push::shown_url;
 use crate::error::Error;
@@ -74,7 +74,7 @@ impl Board {
         Ok(Self { rows: rows.collect(), hidden })
     }
 
-    /// One row per subscription. `empty` stands there if there are none.
+    /// One row per subscription. Shows `empty` if there are none.
     pub fn table(&self, empty: impl Render) -> Markup {
         html! { div.card.scroll { table.rows {
             thead { tr { th { "Subscription" } th { "Source" } th { "Status" } th.num { "Failed" } th.num { "Pending" } } }

@@ -1,9 +1,11 @@
 //! One push subscription: its status, its attempts, its settings.
 
-use super::fields::{button, check, copyable, field, select};
+use super::fields::{
+    SIGNATURE_HINT, SIGNING, button, check, copyable, field, filter_field, filter_text, read_filter, select,
+};
 use super::layout::{complaint, csrf, detail_with, sentence};
+use super::links::SUBSCRIPTIONS;
 use super::plot::{self, Span, Unit};
-use super::push::{LIST, SIGNATURE_HINT, SIGNING};
 use super::standing::Board;
 use super::trial;
 use super::words::{full, grouped, when};
@@ -18,8 +20,8 @@ use crate::ops::push::subscriptions::Subscription;
 use crate::ops::standing::cause;
 use crate::phrases::counted;
 use crate::store::{self, samples};
-use hooks_core::push::settings::Settings;
 use hooks_filter::Filter;
+use hooks_push::settings::Settings;
 use maud::{Markup, html};
 use serde_json::{Map, Value};
 use time::Duration;
@@ -73,7 +75,7 @@ async fn view(
         a.button href=(format!("/deliveries?subscription={}", one.id)) { "View deliveries" }
         @if editable { (actions(call, one)) }
     };
-    Ok(detail_with(call, LIST, &one.settings.name, actions, content))
+    Ok(detail_with(call, SUBSCRIPTIONS, &one.settings.name, actions, content))
 }
 
 fn actions(call: &Call, one: &Subscription) -> Markup {
@@ -148,25 +150,6 @@ fn settings_form(call: &Call, one: &Subscription, settings: &Settings) -> Markup
             button formaction=(format!("/push/{}/try#settings", one.id)) { "Try filter on stored events" }
         }
     } }
-}
-
-/// A filter as it was written.
-pub fn filter_text(filter: &Value) -> String {
-    filter.as_str().map_or_else(|| filter.to_string(), str::to_owned)
-}
-
-/// A filter that was entered in a form. Without a filter, null.
-pub fn read_filter(text: &str) -> Value {
-    let json = text.trim_start().starts_with('{').then(|| serde_json::from_str(text).ok()).flatten();
-    json.unwrap_or_else(|| if text.trim().is_empty() { Value::Null } else { text.trim().into() })
-}
-
-pub fn filter_field(value: &str) -> Markup {
-    field("where", "Filter", "Only matching events are sent. Leave empty for all events.", |id, hint| {
-        html! {
-            input id=(id) aria-describedby=(hint) name="where" value=(value) maxlength="8192" placeholder="type=push body.amount>=1000" autocomplete="off" spellcheck="false";
-        }
-    })
 }
 
 fn danger_zone(call: &Call, one: &Subscription) -> Markup {

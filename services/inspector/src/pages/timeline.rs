@@ -1,7 +1,7 @@
 //! What happened to an event, in order.
 
-use super::event::Story;
 use super::outcome::{response, status};
+use super::story::Story;
 use super::words::{Tone, duration, sign, to_the_second, took, when};
 use crate::http::Call;
 use crate::moment::Moment;

@@ -6,10 +6,10 @@ use super::words::{badge, when, when_or};
 use crate::api::tokens::{kind_of, owner_of, page as read_page};
 use crate::error::Error;
 use crate::http::{Answer, Call, Pairs, encode};
-use crate::ops::tokens::{self, Wish};
+use crate::ops::tokens::{self, TokenRequest};
 use crate::store;
 use crate::store::tokens::TokenRow;
-use crate::who::{ACCOUNT_SCOPE, Sight};
+use crate::who::{ACCOUNT_SCOPE, VisibleSources};
 use hooks_core::ExposeSecret as _;
 use hooks_core::Secret;
 use hooks_core::token::{ADMIN_SCOPE, TokenKind};
@@ -114,8 +114,8 @@ pub fn form_page(call: &Call, list: (&str, &str), given: &Pairs, error: Option<&
 /// Checkboxes for everything that a token may access.
 fn scope_boxes(call: &Call, legend: &str, chosen: &[&str], own: bool) -> Markup {
     let names = match call.who.sight() {
-        Sight::All => call.state.source_names(),
-        Sight::Only(names) => names,
+        VisibleSources::All => call.state.source_names(),
+        VisibleSources::Only(names) => names,
     };
     html! { fieldset { legend { (legend) }
         (source_boxes(&names, chosen))
@@ -135,9 +135,9 @@ pub fn source_boxes(names: &[String], chosen: &[&str]) -> Markup {
 }
 
 /// Reads the form.
-fn wish(form: &Pairs) -> Result<Wish, Error> {
+fn wish(form: &Pairs) -> Result<TokenRequest, Error> {
     let scopes: Vec<String> = form.all("scopes").map(str::to_owned).collect();
-    Ok(Wish {
+    Ok(TokenRequest {
         name: form.get("name").unwrap_or_default().to_owned(),
         kind: kind_of(form.get("kind"))?.unwrap_or(TokenKind::Listener),
         scopes: tokens::clean_scopes(&scopes)?,

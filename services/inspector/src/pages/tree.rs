@@ -45,10 +45,10 @@ impl<'a> Finder<'a> {
     /// The value on many lines, or None if it is too large. Its text content is the JSON.
     pub fn json(&self, value: &Json<'_>) -> Option<Markup> {
         (count(value) <= MAX_VALUES)
-            .then(|| self.lines(&Place { name: None, path: "body".to_owned(), depth: 0 }, value, true))
+            .then(|| self.lines(&ValuePath { name: None, path: "body".to_owned(), depth: 0 }, value, true))
     }
 
-    fn lines(&self, place: &Place, value: &Json<'_>, last: bool) -> Markup {
+    fn lines(&self, place: &ValuePath, value: &Json<'_>, last: bool) -> Markup {
         let indent = "  ".repeat(place.depth);
         let start = html! { (indent) @if let Some(name) = &place.name { span.key { (quoted(name)) } ": " } };
         let comma = if last { "\n" } else { ",\n" };
@@ -87,13 +87,13 @@ impl<'a> Finder<'a> {
 
 /// Where a value is. Paths are as in a search, where the elements of a list have the path of the list.
 #[derive(Debug)]
-struct Place {
+struct ValuePath {
     name: Option<String>,
     path: String,
     depth: usize,
 }
 
-impl Place {
+impl ValuePath {
     fn member(&self, name: &str) -> Self {
         let plain = name.chars().all(|c| c.is_alphanumeric() || matches!(c, '_' | '-'));
         let path = if plain { format!("{}.{name}", self.path) } else { format!("{}.\"{name}\"", self.path) };

@@ -1,7 +1,7 @@
 //! Shows what a filter does with the newest events.
 
-use super::event::path_of;
 use super::layout::finding;
+use super::links::path_of;
 use super::words::{Tone, grouped, when};
 use crate::ops::filter::{Example, Trial};
 use crate::phrases::counted;

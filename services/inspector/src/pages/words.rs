@@ -57,7 +57,7 @@ pub fn full_or(at: Option<OffsetDateTime>, otherwise: &str) -> Markup {
 pub enum Tone {
     /// Done, or running as it should.
     Good,
-    /// Failed, and nothing more happens without somebody.
+    /// Failed; an operator has to act.
     Bad,
     /// Needs attention, but is not a failure of the relay.
     Warning,

@@ -87,9 +87,9 @@ fn entries(bytes: &[u8]) -> impl Iterator<Item = u64> {
 
 /// A set of events in one block.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct Places([u64; BLOCK as usize / 64]);
+pub struct EventSet([u64; BLOCK as usize / 64]);
 
-impl Places {
+impl EventSet {
     /// Adds the events that have the term.
     pub fn add(&mut self, stored: &[u8], term: Term) {
         let first = u64::from(term) << PLACE_BITS;
@@ -116,7 +116,7 @@ mod tests {
     use super::*;
 
     fn found(stored: &[u8], term: Term) -> Vec<i64> {
-        let mut places = Places::default();
+        let mut places = EventSet::default();
         places.add(stored, term);
         places.sequences(block_end(5_000)).collect()
     }

@@ -2,16 +2,15 @@
 
 use super::Result;
 use crate::who::{Origin, Who};
-use hooks_core::db::{Session, Sql};
+use hooks_core::db::Session;
 
-/// Sets for whom this session acts. The defaults of the audit table's columns read these settings.
-const ACT_FOR: Sql = Sql::new(
-    "act_for",
-    "select set_config('hooks.person_id', $1, false), set_config('hooks.token_id', $2, false),
+hooks_core::statements! {
+    /// Sets for whom this session acts. The defaults of the audit table's columns read these settings.
+    ACT_FOR =
+        "select set_config('hooks.person_id', $1, false), set_config('hooks.token_id', $2, false),
          set_config('hooks.session_id', $3, false), set_config('hooks.address', $4, false),
-         set_config('hooks.request_id', $5, false)",
-);
-pub(super) const STATEMENTS: &[Sql] = &[ACT_FOR];
+         set_config('hooks.request_id', $5, false)";
+}
 
 pub async fn act_for(db: &Session, who: &Who, origin: &Origin) -> Result<()> {
     let text = |id: Option<uuid::Uuid>| id.map(|id| id.to_string()).unwrap_or_default();

@@ -1,40 +1,34 @@
 //! The audit log. Rows are only added.
 
 use super::Result;
-use hooks_core::db::{FromRow, Session, Sql};
-use hooks_core::sql;
+use hooks_core::db::{FromRow, Session};
 use serde_json::Value;
 use std::collections::HashMap;
 use std::net::IpAddr;
 use time::{Duration, OffsetDateTime};
 use uuid::Uuid;
 
-/// Adds an action, done or rejected.
-const ADD: Sql = Sql::new(
-    "audit_add",
-    "insert into audit (actor, person_id, token_id, session_id, address, request_id, action, subject, outcome, affected,
-         details)
-     values ($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11)",
-);
-const LIST: Sql = sql!("audit_list.sql");
-/// The lowest and the highest id; null if the audit log is empty.
-const BOUNDS: Sql = Sql::new(
-    "audit_bounds",
-    "select (select id from audit order by id limit 1) as lowest, (select id from audit order by id desc limit 1) as highest",
-);
-/// The first row with an id of at least $1.
-const AT: Sql = Sql::new("audit_at", "select id, at from audit where id >= $1 order by id limit 1");
-/// What was done to each of the subjects $1, at most 20 rows each.
-const OF_SUBJECTS: Sql = Sql::new(
-    "audit_of_subjects",
-    "select a.*
-     from unnest($1::text[]) as wanted (subject)
-     cross join lateral (
-         select id, at, actor, person_id, token_id, session_id, address, request_id, action, subject, outcome, affected, details
-         from audit where audit.subject = wanted.subject and outcome = 'done' order by id desc limit 20) a",
-);
-const NAMES: Sql = sql!("audit_names.sql");
-pub(super) const STATEMENTS: &[Sql] = &[ADD, LIST, BOUNDS, AT, OF_SUBJECTS, NAMES];
+hooks_core::statements! {
+    /// Adds an action, done or rejected.
+    ADD =
+        "insert into audit (actor, person_id, token_id, session_id, address, request_id, action, subject, outcome, affected,
+             details)
+         values ($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11)";
+    LIST = include_str!("audit_list.sql");
+    /// The lowest and the highest id; null if the audit log is empty.
+    BOUNDS =
+        "select (select id from audit order by id limit 1) as lowest, (select id from audit order by id desc limit 1) as highest";
+    /// The first row with an id of at least $1.
+    AT = "select id, at from audit where id >= $1 order by id limit 1";
+    /// What was done to each of the subjects $1, at most 20 rows each.
+    OF_SUBJECTS =
+        "select a.*
+         from unnest($1::text[]) as wanted (subject)
+         cross join lateral (
+             select id, at, actor, person_id, token_id, session_id, address, request_id, action, subject, outcome, affected, details
+             from audit where audit.subject = wanted.subject and outcome = 'done' order by id desc limit 20) a";
+    NAMES = include_str!("audit_names.sql");
+}
 
 /// Rows read for one page if no index leads to the matching rows.
 const SCAN_LIMIT: i64 = 20_000;
@@ -94,7 +88,7 @@ pub async fn add(db: &Session, row: &NewRow<'_>) -> Result<()> {
 
 /// Selects rows, newest first.
 #[derive(Debug, Clone, Default)]
-pub struct Ask {
+pub struct AuditQuery {
     /// The actor's name: an email address or `token NAME`. `actor_id` is the id of a person, token or session.
     pub actor: Option<String>,
     pub actor_id: Option<Uuid>,
@@ -108,7 +102,7 @@ pub struct Ask {
     pub limit: i64,
 }
 
-impl Ask {
+impl AuditQuery {
     /// Whether an index leads straight to the matching rows.
     fn is_narrow(&self) -> bool {
         let more = self.actor.is_some() || self.actor_id.is_some() || self.outcome.is_some();
@@ -119,13 +113,13 @@ impl Ask {
 /// A page of rows, and the id below which the next page begins. The next page may be empty, because a page reads a
 /// limited number of rows.
 #[derive(Debug, Default)]
-pub struct Page {
+pub struct AuditPage {
     pub rows: Vec<AuditRow>,
     pub next: Option<i64>,
 }
 
-pub async fn page(db: &Session, ask: &Ask) -> Result<Page> {
-    let Some((mut lower, mut upper)) = bounds(db).await? else { return Ok(Page::default()) };
+pub async fn page(db: &Session, ask: &AuditQuery) -> Result<AuditPage> {
+    let Some((mut lower, mut upper)) = bounds(db).await? else { return Ok(AuditPage::default()) };
     if let Some(since) = ask.since {
         lower = first_at(db, lower, upper, since.saturating_sub(SLACK)).await?;
     }
@@ -139,12 +133,12 @@ pub async fn page(db: &Session, ask: &Ask) -> Result<Page> {
     if rows.len() as i64 > ask.limit {
         rows.truncate(usize::try_from(ask.limit).unwrap_or_default());
         let next = rows.last().map(|row| row.id);
-        return Ok(Page { rows, next });
+        return Ok(AuditPage { rows, next });
     }
-    Ok(Page { rows, next: (floor > lower).then_some(floor) })
+    Ok(AuditPage { rows, next: (floor > lower).then_some(floor) })
 }
 
-async fn list(db: &Session, ask: &Ask, lower: i64, upper: i64) -> Result<Vec<AuditRow>> {
+async fn list(db: &Session, ask: &AuditQuery, lower: i64, upper: i64) -> Result<Vec<AuditRow>> {
     let most = ask.limit + 1;
     let params: [&(dyn tokio_postgres::types::ToSql + Sync); 10] = [
         &ask.actor,

@@ -2,20 +2,17 @@
 
 use super::Result;
 use hooks_core::day::Day;
-use hooks_core::db::{Session, Sql};
-use hooks_core::sql;
+use hooks_core::db::Session;
 use time::Date;
 
-/// The days from $2 to $3 on which one of the sources $1 has events, newest first, at most $4.
-const DAYS: Sql = Sql::new(
-    "days",
-    "select distinct day from event_days
-     where source = any($1) and day >= $2 and day <= $3
-     order by day desc
-     limit $4",
-);
-const DAY_OF: Sql = sql!("day_of.sql");
-pub(super) const STATEMENTS: &[Sql] = &[DAYS, DAY_OF];
+hooks_core::statements! {
+    /// The days from $2 to $3 on which one of the sources $1 has events, newest first, at most $4.
+    DAYS =
+        "select distinct day from event_days
+         where source = any($1) and day >= $2 and day <= $3
+         order by day desc
+         limit $4";
+}
 
 /// Days read per request. The next page continues after them.
 pub const MAX_DAYS: i64 = 30;
@@ -26,10 +23,4 @@ pub async fn days(db: &Session, sources: &[String], from: Date, to: Date) -> Res
     let most = MAX_DAYS + 1;
     let rows = db.rows(DAYS, &[&sources, &from, &to, &most]).await?;
     rows.iter().map(|row| Ok(row.try_get("day")?)).collect()
-}
-
-/// The day of a sequence, if that sequence was ever used.
-pub async fn day_of(db: &Session, source: &str, sequence: i64) -> Result<Option<Day>> {
-    let row = db.row(DAY_OF, &[&source, &sequence]).await?;
-    row.map(|row| Ok(row.try_get("day")?)).transpose()
 }

@@ -1,61 +1,50 @@
 //! Reads deliveries. Each request reads a limited number of rows, so lists stay fast however long the history is.
 
 use super::Result;
-use hooks_core::db::{FromRow, Session, Sql};
-use hooks_core::sql;
+use hooks_core::db::{FromRow, Session};
 use serde::Serialize;
 use time::OffsetDateTime;
 use time::serde::rfc3339;
 use tokio_postgres::types::{FromSql, ToSql, Type};
 use utoipa::ToSchema;
 
-const SHOWN: Sql = sql!("deliveries.sql");
-/// The next $7 deliveries of the subscription $1 (of source $2) before the sequence $3, newest event first, and whether
-/// each matches the filter: state $4, event received in [$5, $6).
-const OF_SUBSCRIPTION: Sql = Sql::new(
-    "deliveries_of_subscription",
-    "select id, sequence, ($4::text is null or state = $4) and ($5::timestamptz is null or received_at >= $5)
-         and ($6::timestamptz is null or received_at < $6) as wanted
-     from deliveries where subscription_id = $1 and source = $2 and ($3::bigint is null or sequence < $3)
-     order by sequence desc limit $7",
-);
-/// The next $5 deliveries before the id $1, newest first, and whether each matches the filter: state $2, event
-/// received in [$3, $4), sources $6.
-const NEWEST: Sql = Sql::new(
-    "deliveries_newest",
-    "select id, sequence, ($2::text is null or state = $2) and ($3::timestamptz is null or received_at >= $3)
-         and ($4::timestamptz is null or received_at < $4) and ($6::text[] is null or source = any($6)) as wanted
-     from deliveries where $1::text is null or id < $1
-     order by id desc limit $5",
-);
-/// As deliveries_newest, using the index of failed deliveries.
-const FAILED: Sql = Sql::new(
-    "deliveries_failed",
-    "select id, sequence, ($2::text is null or state = $2) and ($3::timestamptz is null or received_at >= $3)
-         and ($4::timestamptz is null or received_at < $4) and ($6::text[] is null or source = any($6)) as wanted
-     from deliveries where state = 'failed' and ($1::text is null or id < $1)
-     order by id desc limit $5",
-);
-/// The deliveries of the event $2 of source $1. Test events on hooks.system go to the tested subscription.
-const OF_EVENT: Sql = Sql::new(
-    "deliveries_of_event",
-    "select d.id
-     from push_subscriptions s
-     join deliveries d on d.subscription_id = s.id and d.source = $1 and d.sequence = $2
-     where s.source = $1 or $1 = 'hooks.system'
-     order by s.name, d.id",
-);
-/// The newest 500 attempts of the deliveries $1, newest first.
-const ATTEMPTS: Sql = Sql::new(
-    "attempts",
-    "select delivery_id, number, started_at, duration_ms, outcome, status, error, url, worker, late, response
-     from attempts where delivery_id = any($1)
-     order by number desc, delivery_id limit 500",
-);
-const LATENCY: Sql = sql!("deliveries_latency.sql");
-const PLAN_CANCEL: Sql = sql!("plan_cancel.sql");
-pub(super) const STATEMENTS: &[Sql] =
-    &[SHOWN, OF_SUBSCRIPTION, NEWEST, FAILED, OF_EVENT, ATTEMPTS, LATENCY, PLAN_CANCEL];
+hooks_core::statements! {
+    SHOWN = include_str!("deliveries.sql");
+    /// The next $7 deliveries of the subscription $1 (of source $2) before the sequence $3, newest event first, and whether
+    /// each matches the filter: state $4, event received in [$5, $6).
+    OF_SUBSCRIPTION =
+        "select id, sequence, ($4::text is null or state = $4) and ($5::timestamptz is null or received_at >= $5)
+             and ($6::timestamptz is null or received_at < $6) as wanted
+         from deliveries where subscription_id = $1 and source = $2 and ($3::bigint is null or sequence < $3)
+         order by sequence desc limit $7";
+    /// The next $5 deliveries before the id $1, newest first, and whether each matches the filter: state $2, event
+    /// received in [$3, $4), sources $6.
+    NEWEST =
+        "select id, sequence, ($2::text is null or state = $2) and ($3::timestamptz is null or received_at >= $3)
+             and ($4::timestamptz is null or received_at < $4) and ($6::text[] is null or source = any($6)) as wanted
+         from deliveries where $1::text is null or id < $1
+         order by id desc limit $5";
+    /// As [`NEWEST`], using the index of failed deliveries.
+    FAILED =
+        "select id, sequence, ($2::text is null or state = $2) and ($3::timestamptz is null or received_at >= $3)
+             and ($4::timestamptz is null or received_at < $4) and ($6::text[] is null or source = any($6)) as wanted
+         from deliveries where state = 'failed' and ($1::text is null or id < $1)
+         order by id desc limit $5";
+    /// The deliveries of the event $2 of source $1. Test events on hooks.system go to the tested subscription.
+    OF_EVENT =
+        "select d.id
+         from push_subscriptions s
+         join deliveries d on d.subscription_id = s.id and d.source = $1 and d.sequence = $2
+         where s.source = $1 or $1 = 'hooks.system'
+         order by s.name, d.id";
+    /// The newest 500 attempts of the deliveries $1, newest first.
+    ATTEMPTS =
+        "select delivery_id, number, started_at, duration_ms, outcome, status, error, url, worker, late, response
+         from attempts where delivery_id = any($1)
+         order by number desc, delivery_id limit 500";
+    LATENCY = include_str!("deliveries_latency.sql");
+    PLAN_CANCEL = include_str!("plan_cancel.sql");
+}
 
 /// Rows read for one filtered page.
 pub const SCAN_LIMIT: i64 = 2_000;
@@ -130,7 +119,7 @@ pub struct DeliveryFilter<'a> {
 
 /// A page, and the last row that was read if there may be more.
 #[derive(Debug)]
-pub struct Page {
+pub struct DeliveryPage {
     pub rows: Vec<Delivery>,
     pub end: Option<Key>,
 }
@@ -143,7 +132,7 @@ pub struct Key {
     wanted: bool,
 }
 
-pub async fn page(db: &Session, ask: &DeliveryFilter<'_>) -> Result<Page> {
+pub async fn page(db: &Session, ask: &DeliveryFilter<'_>) -> Result<DeliveryPage> {
     // A subscription has only one source, so there is nothing to filter.
     let narrowed = ask.sources.is_some() && ask.subscription.is_none();
     let filtered = narrowed || ask.state.is_some() || ask.from.is_some() || ask.to.is_some();
@@ -167,7 +156,7 @@ pub async fn page(db: &Session, ask: &DeliveryFilter<'_>) -> Result<Page> {
         more = true;
     }
     let ids: Vec<String> = keys.iter().filter(|key| key.wanted).map(|key| key.id.clone()).collect();
-    Ok(Page { rows: by_ids(db, &ids).await?, end: keys.pop().filter(|_| more) })
+    Ok(DeliveryPage { rows: by_ids(db, &ids).await?, end: keys.pop().filter(|_| more) })
 }
 
 /// The ids of all deliveries of one event.

@@ -3,10 +3,9 @@
 use super::Result;
 use bytes::Bytes;
 use hooks_core::day::Day;
-use hooks_core::db::{FromRow, Session, Sql};
+use hooks_core::db::{FromRow, Session};
 use hooks_core::duplicates::{self, Duplicates};
 use hooks_core::event::Event;
-use hooks_core::sql;
 use serde::Serialize;
 use std::collections::HashMap;
 use std::net::IpAddr;
@@ -15,35 +14,30 @@ use tokio_postgres::Row;
 use tokio_postgres::types::ToSql;
 use utoipa::ToSchema;
 
-const RANGES: Sql = sql!("events_ranges.sql");
-const LIST: Sql = sql!("events_list.sql");
-const SEARCH: Sql = sql!("events_search.sql");
-/// The event $2 of source $1, received in [$3, $4). A body larger than $5 bytes is omitted.
-const SHOW: Sql = Sql::new(
-    "events_show",
-    "select source, sequence, received_at, event_id, delivery_id, event_type, provider_timestamp, method, target, headers,
-         exact, remote_addr, case when octet_length(body) > $5::bigint then ''::bytea else body end as body, body_sha256,
-         octet_length(body)::bigint as body_bytes
-     from events
-     where source = $1 and sequence = $2 and received_at >= $3 and received_at < $4",
-);
-/// The body and headers of the event $2 of source $1, received in [$3, $4).
-const BODY: Sql = Sql::new(
-    "events_body",
-    "select body, headers from events where source = $1 and sequence = $2 and received_at >= $3 and received_at < $4",
-);
-const NEWEST: Sql = sql!("events_newest.sql");
-const PUSH: Sql = sql!("events_push.sql");
-/// The events of source $1 after sequence $2 and up to $3, received in [$4, $5).
-const AFTER: Sql = Sql::new(
-    "events_after",
-    "select source, sequence, received_at, event_id, delivery_id, event_type, provider_timestamp, method, target, remote_addr,
-         octet_length(body)::bigint as body_bytes
-     from events
-     where source = $1 and sequence > $2 and sequence <= $3 and received_at >= $4 and received_at < $5
-     order by sequence",
-);
-pub(super) const STATEMENTS: &[Sql] = &[RANGES, LIST, SEARCH, SHOW, BODY, NEWEST, PUSH, AFTER];
+hooks_core::statements! {
+    RANGES = include_str!("events_ranges.sql");
+    LIST = include_str!("events_list.sql");
+    SEARCH = include_str!("events_search.sql");
+    /// The event $2 of source $1, received in [$3, $4). A body larger than $5 bytes is omitted.
+    SHOW =
+        "select source, sequence, received_at, event_id, delivery_id, event_type, provider_timestamp, method, target, headers,
+             exact, remote_addr, case when octet_length(body) > $5::bigint then ''::bytea else body end as body, body_sha256,
+             octet_length(body)::bigint as body_bytes
+         from events
+         where source = $1 and sequence = $2 and received_at >= $3 and received_at < $4";
+    /// The body and headers of the event $2 of source $1, received in [$3, $4).
+    BODY =
+        "select body, headers from events where source = $1 and sequence = $2 and received_at >= $3 and received_at < $4";
+    NEWEST = include_str!("events_newest.sql");
+    PUSH = include_str!("events_push.sql");
+    /// The events of source $1 after sequence $2 and up to $3, received in [$4, $5).
+    AFTER =
+        "select source, sequence, received_at, event_id, delivery_id, event_type, provider_timestamp, method, target, remote_addr,
+             octet_length(body)::bigint as body_bytes
+         from events
+         where source = $1 and sequence > $2 and sequence <= $3 and received_at >= $4 and received_at < $5
+         order by sequence";
+}
 
 /// An event without headers and body, for lists.
 #[derive(Debug, Clone, FromRow)]
@@ -152,7 +146,7 @@ pub async fn show(
     sequence: i64,
     longest_body: i64,
 ) -> Result<Option<(Event, i64)>> {
-    match super::days::day_of(db, source, sequence).await? {
+    match hooks_core::event_days::day_of(db, source, sequence).await? {
         Some(day) => show_of(db, source, sequence, day, longest_body).await,
         None => Ok(None),
     }
@@ -184,7 +178,7 @@ pub async fn newest(
 
 /// The body of an event, and its encoded headers.
 pub async fn body(db: &Session, source: &str, sequence: i64) -> Result<Option<(Vec<u8>, Vec<u8>)>> {
-    let Some(day) = super::days::day_of(db, source, sequence).await? else { return Ok(None) };
+    let Some(day) = hooks_core::event_days::day_of(db, source, sequence).await? else { return Ok(None) };
     let row = db.row(BODY, &[&source, &sequence, &day.start(), &day.end()]).await?;
     row.map(|row| Ok((row.try_get("body")?, row.try_get("headers")?))).transpose()
 }

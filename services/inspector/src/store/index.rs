@@ -4,39 +4,39 @@ use super::Result;
 use super::events::Range;
 use crate::search::postings::{PIECE, Postings, block_end};
 use bytes::Bytes;
-use hooks_core::day::Day;
-use hooks_core::db::{FromRow, Session, Sql};
-use hooks_core::sql;
+use hooks_core::db::{FromRow, Session};
+use hooks_core::event_days::{DaySpan, day_after};
 
-const TRY_LOCK: Sql = sql!("index_try_lock.sql");
-const BEHIND: Sql = sql!("index_behind.sql");
-const DAY_AFTER: Sql = sql!("index_day_after.sql");
-const PAGE: Sql = sql!("index_page.sql");
-/// Removes the pieces of source $1 from sequence $2 to $3, because their block is complete.
-const TAKE_PIECES: Sql = Sql::new(
-    "index_take_pieces",
-    "delete from search_terms
-     where source = $1 and slice = -1 and last_sequence >= $2 and last_sequence <= $3
-     returning terms",
-);
-/// Adds the slices $2 with the terms $4 of source $1, up to sequence $3.
-const ADD: Sql = Sql::new(
-    "index_add",
-    "insert into search_terms (source, slice, last_sequence, terms)
-     select $1, slice, $3, terms from unnest($2::smallint[], $4::bytea[]) as one (slice, terms)
-     on conflict do nothing",
-);
-/// Rows with the slices $4 of blocks that contain events of source $1 after sequence $2 and up to $3. A block's row may
-/// end up to 1,023 events later.
-const READ: Sql = Sql::new(
-    "index_read",
-    "select t.source, t.slice, t.last_sequence, t.terms
-     from unnest($1::text[], $2::bigint[], $3::bigint[]) as wanted (source, after, last)
-     cross join unnest($4::smallint[]) as part (slice)
-     join search_terms t on t.source = wanted.source and t.slice = part.slice
-         and t.last_sequence > wanted.after and t.last_sequence <= wanted.last + 1023",
-);
-pub(super) const STATEMENTS: &[Sql] = &[TRY_LOCK, BEHIND, DAY_AFTER, PAGE, TAKE_PIECES, ADD, READ];
+hooks_core::statements! {
+    TRY_LOCK = include_str!("index_try_lock.sql");
+    BEHIND = include_str!("index_behind.sql");
+    /// The events of source $1 after sequence $2 that were received in [$3, $4), oldest first, at most $5, with bodies
+    /// up to $6 bytes.
+    PAGE =
+        "select sequence, event_id, delivery_id, event_type, headers,
+             case when octet_length(body) > $6::bigint then ''::bytea else body end as body
+         from events
+         where source = $1 and sequence > $2 and received_at >= $3 and received_at < $4
+         order by sequence limit $5";
+    /// Removes the pieces of source $1 from sequence $2 to $3, because their block is complete.
+    TAKE_PIECES =
+        "delete from search_terms
+         where source = $1 and slice = -1 and last_sequence >= $2 and last_sequence <= $3
+         returning terms";
+    /// Adds the slices $2 with the terms $4 of source $1, up to sequence $3.
+    ADD =
+        "insert into search_terms (source, slice, last_sequence, terms)
+         select $1, slice, $3, terms from unnest($2::smallint[], $4::bytea[]) as one (slice, terms)
+         on conflict do nothing";
+    /// Rows with the slices $4 of blocks that contain events of source $1 after sequence $2 and up to $3. A block's row may
+    /// end up to 1,023 events later.
+    READ =
+        "select t.source, t.slice, t.last_sequence, t.terms
+         from unnest($1::text[], $2::bigint[], $3::bigint[]) as wanted (source, after, last)
+         cross join unnest($4::smallint[]) as part (slice)
+         join search_terms t on t.source = wanted.source and t.slice = part.slice
+             and t.last_sequence > wanted.after and t.last_sequence <= wanted.last + 1023";
+}
 
 /// Takes the indexer's lock for this session. False if another process has it.
 pub async fn try_lock(db: &Session) -> Result<bool> {
@@ -46,12 +46,12 @@ pub async fn try_lock(db: &Session) -> Result<bool> {
 
 /// A source with events that are not indexed yet.
 #[derive(Debug, FromRow)]
-pub struct Behind {
+pub struct Unindexed {
     pub source: String,
     pub indexed: i64,
 }
 
-pub async fn behind(db: &Session) -> Result<Vec<Behind>> {
+pub async fn behind(db: &Session) -> Result<Vec<Unindexed>> {
     Ok(db.list(BEHIND, &[]).await?)
 }
 
@@ -70,8 +70,7 @@ pub struct Raw {
 
 /// The next events of the source, oldest first. Empty if there are none.
 pub async fn page(db: &Session, source: &str, after: i64, limit: i64) -> Result<Vec<Raw>> {
-    let Some(row) = db.row(DAY_AFTER, &[&source, &after]).await? else { return Ok(Vec::new()) };
-    let day: Day = row.try_get("day")?;
+    let Some(DaySpan { day, .. }) = day_after(db, source, after).await? else { return Ok(Vec::new()) };
     let longest = crate::search::MAX_INDEXED_BODY;
     Ok(db.list(PAGE, &[&source, &after, &day.start(), &day.end(), &limit, &longest]).await?)
 }

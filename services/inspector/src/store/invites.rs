@@ -1,41 +1,39 @@
 use super::Result;
-use hooks_core::db::{FromRow, Session, Sql};
-use hooks_core::sql;
+use hooks_core::db::{FromRow, Session};
 use serde::Serialize;
 use time::OffsetDateTime;
 use time::serde::rfc3339;
 use utoipa::ToSchema;
 use uuid::Uuid;
 
-/// The state of the invite whose code has the hash $1.
-const LOOK: Sql = Sql::new(
-    "invites_look",
-    "select id, role, scopes, consumed_at is not null as consumed, expires_at <= now() as expired
-     from invites where code_hash = $1",
-);
-const CLAIM: Sql = sql!("invites_claim.sql");
-/// Marks the invite $1 as used by the person $2. Unused bootstrap invites end at the same time.
-const CONSUME: Sql = Sql::new(
-    "invites_consume",
-    "update invites
-     set consumed_at = now(), consumed_by = case when id = $1 then $2::uuid end
-     where id = $1 or bootstrap and consumed_at is null",
-);
-/// Ends the unused invites for the first administrator.
-const END_BOOTSTRAP: Sql = Sql::new(
-    "invites_end_bootstrap",
-    "update invites set consumed_at = now() where bootstrap and consumed_at is null",
-);
-/// Creates the invite $1, valid for $6 seconds.
-const CREATE: Sql = Sql::new(
-    "invites_create",
-    "insert into invites (id, code_hash, role, scopes, created_by, expires_at)
-     values ($1, $2, $3, $4, $5, now() + make_interval(secs => $6))
-     returning created_at, expires_at",
-);
-const LIST: Sql = sql!("invites_list.sql");
-const REVOKE: Sql = sql!("invites_revoke.sql");
-pub(super) const STATEMENTS: &[Sql] = &[LOOK, CLAIM, CONSUME, END_BOOTSTRAP, CREATE, LIST, REVOKE];
+hooks_core::statements! {
+    /// The state of the invite whose code has the hash $1.
+    LOOK =
+        "select id, role, scopes, consumed_at is not null as consumed, expires_at <= now() as expired
+         from invites where code_hash = $1";
+    CLAIM = include_str!("invites_claim.sql");
+    /// Marks the invite $1 as used by the person $2. Unused bootstrap invites end at the same time.
+    CONSUME =
+        "update invites
+         set consumed_at = now(), consumed_by = case when id = $1 then $2::uuid end
+         where id = $1 or bootstrap and consumed_at is null";
+    /// Ends the unused invites for the first administrator.
+    END_BOOTSTRAP = "update invites set consumed_at = now() where bootstrap and consumed_at is null";
+    /// Creates the invite $1, valid for $6 seconds.
+    CREATE =
+        "insert into invites (id, code_hash, role, scopes, created_by, expires_at)
+         values ($1, $2, $3, $4, $5, now() + make_interval(secs => $6))
+         returning created_at, expires_at";
+    /// Invites, newest first: used or unused ones ($1, null: all), older than the one created at $2 with the id $3, at
+    /// most $4.
+    LIST =
+        "select id, role, scopes, bootstrap, created_by, created_at, expires_at, consumed_at, consumed_by
+         from invites
+         where ($1::bool is null or $1 = (consumed_at is not null))
+             and ($2::timestamptz is null or (created_at, id) < ($2, $3::uuid))
+         order by created_at desc, id desc limit $4";
+    REVOKE = include_str!("invites_revoke.sql");
+}
 
 /// The state of an invite.
 #[derive(Debug, FromRow)]

@@ -1,25 +1,23 @@
 //! Connected listeners and running processes.
 
 use super::Result;
-use hooks_core::db::{FromRow, Session, Sql};
-use hooks_core::sql;
+use hooks_core::db::{FromRow, Session};
 use serde::Serialize;
 use time::OffsetDateTime;
 use time::serde::rfc3339;
 use utoipa::ToSchema;
 use uuid::Uuid;
 
-const LISTENERS: Sql = sql!("listeners.sql");
-/// The processes that have reported within the last hour. Each does so every ten seconds.
-const INSTANCES: Sql = Sql::new(
-    "instances",
-    "select id, service, version, config_hash, started_at, seen_at, seen_at > now() - interval '30 seconds' as alive
-     from service_instances
-     where seen_at > now() - interval '1 hour'
-     order by service, started_at
-     limit 500",
-);
-pub(super) const STATEMENTS: &[Sql] = &[LISTENERS, INSTANCES];
+hooks_core::statements! {
+    LISTENERS = include_str!("listeners.sql");
+    /// The processes that have reported within the last hour. Each does so every ten seconds.
+    INSTANCES =
+        "select id, service, version, config_hash, started_at, seen_at, seen_at > now() - interval '30 seconds' as alive
+         from service_instances
+         where seen_at > now() - interval '1 hour'
+         order by service, started_at
+         limit 500";
+}
 
 #[derive(Debug, FromRow)]
 pub struct Listener {

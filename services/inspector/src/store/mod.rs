@@ -48,6 +48,7 @@ pub fn statements() -> Vec<Sql> {
         tokens::STATEMENTS,
         hooks_core::captured::STATEMENTS,
         hooks_core::duplicates::STATEMENTS,
+        hooks_core::event_days::STATEMENTS,
     ]
     .concat()
 }

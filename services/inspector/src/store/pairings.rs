@@ -1,39 +1,31 @@
 //! Pairings of command lines with accounts.
 
 use super::Result;
-use hooks_core::db::{FromRow, Session, Sql};
-use hooks_core::sql;
+use hooks_core::db::{FromRow, Session};
 use std::net::IpAddr;
 use time::OffsetDateTime;
 use uuid::Uuid;
 
-/// Creates a pairing that requests the scopes $4 and expires after $5 seconds.
-const CREATE: Sql = Sql::new(
-    "pairings_create",
-    "insert into pairings (id, device_hash, user_code, requested_scopes, expires_at, address, user_agent)
-     values ($1, $2, $3, $4, now() + make_interval(secs => $5), $6, $7)",
-);
-const LOCK_BY_DEVICE: Sql = sql!("pairings_lock_by_device.sql");
-/// The pairing with the user code $1.
-const BY_CODE: Sql = Sql::new(
-    "pairings_by_code",
-    "select id, state, expires_at <= now() as expired, requested_scopes, granted_scopes, person_id, created_at, address,
-         user_agent
-     from pairings where user_code = $1",
-);
-/// Approves the pairing $1: the person $2 grants the scopes $3.
-const APPROVE: Sql = Sql::new(
-    "pairings_approve",
-    "update pairings set state = 'approved', person_id = $2, granted_scopes = $3
-     where id = $1 and state = 'pending' and expires_at > now()",
-);
-/// Denies the pairing $1.
-const DENY: Sql =
-    Sql::new("pairings_deny", "update pairings set state = 'denied' where id = $1 and state = 'pending'");
-/// Marks the pairing $1 as done, when its token is fetched.
-const FINISH: Sql =
-    Sql::new("pairings_finish", "update pairings set state = 'done' where id = $1 and state = 'approved'");
-pub(super) const STATEMENTS: &[Sql] = &[CREATE, LOCK_BY_DEVICE, BY_CODE, APPROVE, DENY, FINISH];
+hooks_core::statements! {
+    /// Creates a pairing that requests the scopes $4 and expires after $5 seconds.
+    CREATE =
+        "insert into pairings (id, device_hash, user_code, requested_scopes, expires_at, address, user_agent)
+         values ($1, $2, $3, $4, now() + make_interval(secs => $5), $6, $7)";
+    LOCK_BY_DEVICE = include_str!("pairings_lock_by_device.sql");
+    /// The pairing with the user code $1.
+    BY_CODE =
+        "select id, state, expires_at <= now() as expired, requested_scopes, granted_scopes, person_id, created_at, address,
+             user_agent
+         from pairings where user_code = $1";
+    /// Approves the pairing $1: the person $2 grants the scopes $3.
+    APPROVE =
+        "update pairings set state = 'approved', person_id = $2, granted_scopes = $3
+         where id = $1 and state = 'pending' and expires_at > now()";
+    /// Denies the pairing $1.
+    DENY = "update pairings set state = 'denied' where id = $1 and state = 'pending'";
+    /// Marks the pairing $1 as done, when its token is fetched.
+    FINISH = "update pairings set state = 'done' where id = $1 and state = 'approved'";
+}
 
 #[derive(Debug)]
 pub struct NewPairing<'a> {

@@ -1,85 +1,53 @@
 //! Users.
 
 use super::Result;
-use hooks_core::db::{FromRow, Session, Sql};
-use hooks_core::sql;
+use hooks_core::db::{FromRow, Session};
 use serde::Serialize;
 use time::OffsetDateTime;
 use time::serde::rfc3339;
 use utoipa::ToSchema;
 use uuid::Uuid;
 
-/// The person $1.
-const GET: Sql = Sql::new(
-    "people_get",
-    "select id, email, name, role, scopes, created_at, deactivated_at from people where id = $1",
-);
-/// The person with the email address $1, in any case, and their password hash.
-const BY_EMAIL: Sql = Sql::new(
-    "people_by_email",
-    "select id, email, name, role, scopes, created_at, deactivated_at, password_hash
-     from people where lower(email) = lower($1)",
-);
-/// Creates a person. Inserts nothing if the address is taken.
-const CREATE: Sql = Sql::new(
-    "people_create",
-    "insert into people (id, email, name, role, scopes, password_hash) values ($1, $2, $3, $4, $5, $6)
-     on conflict do nothing",
-);
-/// People with the role $1 (null: all), sorted by email address, after the address $2, at most $3.
-const LIST: Sql = Sql::new(
-    "people_list",
-    "select id, email, name, role, scopes, created_at, deactivated_at
-     from people
-     where ($1::text is null or role = $1) and lower(email) > $2
-     order by lower(email)
-     limit $3",
-);
-/// Changes name $2, role $3 and scopes $4 of the person $1; null leaves a value as it is.
-const UPDATE: Sql = Sql::new(
-    "people_update",
-    "update people set name = coalesce($2, name), role = coalesce($3, role), scopes = coalesce($4, scopes)
-     where id = $1
-     returning id, email, name, role, scopes, created_at, deactivated_at",
-);
-/// Sets the password hash of the person $1.
-const SET_PASSWORD: Sql =
-    Sql::new("people_set_password", "update people set password_hash = $2 where id = $1");
-const LOCK_ADMINS: Sql = sql!("people_lock_admins.sql");
-/// Deactivates the person $1, unless they already are.
-const DEACTIVATE: Sql = Sql::new(
-    "people_deactivate",
-    "update people set deactivated_at = now() where id = $1 and deactivated_at is null",
-);
-/// Reactivates the person $1, if they are deactivated.
-const REACTIVATE: Sql = Sql::new(
-    "people_reactivate",
-    "update people set deactivated_at = null where id = $1 and deactivated_at is not null",
-);
-/// The active administrator who was created first.
-const FIRST_ADMIN: Sql = Sql::new(
-    "people_first_admin",
-    "select id, email, name, role, scopes, created_at, deactivated_at
-     from people
-     where role = 'admin' and deactivated_at is null
-     order by created_at, id
-     limit 1",
-);
-/// Whether any person exists.
-const ANY: Sql = Sql::new("people_any", "select exists (select from people) as there_are");
-pub(super) const STATEMENTS: &[Sql] = &[
-    GET,
-    BY_EMAIL,
-    CREATE,
-    LIST,
-    UPDATE,
-    SET_PASSWORD,
-    LOCK_ADMINS,
-    DEACTIVATE,
-    REACTIVATE,
-    FIRST_ADMIN,
-    ANY,
-];
+hooks_core::statements! {
+    /// The person $1.
+    GET = "select id, email, name, role, scopes, created_at, deactivated_at from people where id = $1";
+    /// The person with the email address $1, in any case, and their password hash.
+    BY_EMAIL =
+        "select id, email, name, role, scopes, created_at, deactivated_at, password_hash
+         from people where lower(email) = lower($1)";
+    /// Creates a person. Inserts nothing if the address is taken.
+    CREATE =
+        "insert into people (id, email, name, role, scopes, password_hash) values ($1, $2, $3, $4, $5, $6)
+         on conflict do nothing";
+    /// People with the role $1 (null: all), sorted by email address, after the address $2, at most $3.
+    LIST =
+        "select id, email, name, role, scopes, created_at, deactivated_at
+         from people
+         where ($1::text is null or role = $1) and lower(email) > $2
+         order by lower(email)
+         limit $3";
+    /// Changes name $2, role $3 and scopes $4 of the person $1; null leaves a value as it is.
+    UPDATE =
+        "update people set name = coalesce($2, name), role = coalesce($3, role), scopes = coalesce($4, scopes)
+         where id = $1
+         returning id, email, name, role, scopes, created_at, deactivated_at";
+    /// Sets the password hash of the person $1.
+    SET_PASSWORD = "update people set password_hash = $2 where id = $1";
+    LOCK_ADMINS = include_str!("people_lock_admins.sql");
+    /// Deactivates the person $1, unless they already are.
+    DEACTIVATE = "update people set deactivated_at = now() where id = $1 and deactivated_at is null";
+    /// Reactivates the person $1, if they are deactivated.
+    REACTIVATE = "update people set deactivated_at = null where id = $1 and deactivated_at is not null";
+    /// The active administrator who was created first.
+    FIRST_ADMIN =
+        "select id, email, name, role, scopes, created_at, deactivated_at
+         from people
+         where role = 'admin' and deactivated_at is null
+         order by created_at, id
+         limit 1";
+    /// Whether any person exists.
+    ANY = "select exists (select from people) as there_are";
+}
 
 /// A user account.
 #[derive(Debug, Clone, Serialize, ToSchema, FromRow)]

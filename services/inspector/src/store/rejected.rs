@@ -1,33 +1,35 @@
 //! Rejected requests. Ingest masks credentials before it stores them.
 
 use super::Result;
-use hooks_core::db::{FromRow, Session, Sql};
+use hooks_core::db::{FromRow, Session};
 use hooks_core::event::{Header, decode_headers};
-use hooks_core::sql;
 use serde::Serialize;
 use time::OffsetDateTime;
 use time::serde::rfc3339;
 use utoipa::ToSchema;
 
-/// Stored rejected requests of source $1 (null: all) before the id $2 (null: the newest).
-const LIST: Sql = Sql::new(
-    "rejected_list",
-    "select id, source, at, verdict, status, certain, reasons, method, body_bytes
-     from rejected_requests
-     where ($1::text is null or source = $1) and ($2::bigint is null or id < $2)
-     order by id desc
-     limit 100",
-);
-/// For each source with rejected requests since $1: how many are stored, and the newest one.
-const RECENT: Sql = Sql::new(
-    "rejected_recent",
-    "select distinct on (source) source, id, reasons[1] as reason, count(*) over (partition by source) as count
-     from rejected_requests
-     where at >= $1
-     order by source, id desc",
-);
-const SHOW: Sql = sql!("rejected_show.sql");
-pub(super) const STATEMENTS: &[Sql] = &[LIST, RECENT, SHOW];
+hooks_core::statements! {
+    /// Stored rejected requests of source $1 (null: all) before the id $2 (null: the newest).
+    LIST =
+        "select id, source, at, verdict, status, certain, reasons, method, body_bytes
+         from rejected_requests
+         where ($1::text is null or source = $1) and ($2::bigint is null or id < $2)
+         order by id desc
+         limit 100";
+    /// For each source with rejected requests since $1: how many are stored, and the newest one.
+    RECENT =
+        "select distinct on (source) source, id, reasons[1] as reason, count(*) over (partition by source) as count
+         from rejected_requests
+         where at >= $1
+         order by source, id desc";
+    /// The rejected request $2 of source $1, or the newest one if $2 is null.
+    SHOW =
+        "select id, source, at, verdict, status, certain, reasons, method, target, headers, host(remote_addr) as remote_addr,
+             body, body_bytes
+         from rejected_requests
+         where source = $1 and ($2::bigint is null or id = $2)
+         order by id desc limit 1";
+}
 
 /// A request that ingest rejected.
 #[derive(Debug, Serialize, ToSchema, FromRow)]

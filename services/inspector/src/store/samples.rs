@@ -1,31 +1,27 @@
 //! Samples for plots, one per minute.
 
 use super::Result;
-use hooks_core::db::{FromRow, Session, Sql};
-use hooks_core::sql;
+use hooks_core::db::{FromRow, Session};
 use time::OffsetDateTime;
 
-const TAKE: Sql = sql!("samples_take.sql");
-/// The series $1 of the subject $2 (null: all) since $3, oldest first. The limit is enough for a day of more than a
-/// hundred subjects.
-const READ: Sql = Sql::new(
-    "samples_read",
-    "select subject, at, value from samples
-     where series = $1 and ($2::text is null or subject = $2) and at >= $3
-     order by subject, at
-     limit 200000",
-);
-/// The first sample of each source's newest sequence since $1.
-const FIRST: Sql = Sql::new(
-    "samples_first",
-    "select h.source as subject, s.at, s.value
-     from source_heads h
-     cross join lateral (
-         select at, value from samples where series = 'sequence' and subject = h.source and at >= $1
-         order by at limit 1) s",
-);
-const BACKLOG: Sql = sql!("samples_backlog.sql");
-pub(super) const STATEMENTS: &[Sql] = &[TAKE, READ, FIRST, BACKLOG];
+hooks_core::statements! {
+    TAKE = include_str!("samples_take.sql");
+    /// The series $1 of the subject $2 (null: all) since $3, oldest first. The limit is enough for a day of more than a
+    /// hundred subjects.
+    READ =
+        "select subject, at, value from samples
+         where series = $1 and ($2::text is null or subject = $2) and at >= $3
+         order by subject, at
+         limit 200000";
+    /// The first sample of each source's newest sequence since $1.
+    FIRST =
+        "select h.source as subject, s.at, s.value
+         from source_heads h
+         cross join lateral (
+             select at, value from samples where series = 'sequence' and subject = h.source and at >= $1
+             order by at limit 1) s";
+    BACKLOG = include_str!("samples_backlog.sql");
+}
 
 /// Takes this minute's samples, unless another process has.
 pub async fn take(db: &Session) -> Result<()> {

@@ -1,25 +1,20 @@
 //! Searches that people save on the list of events.
 
 use super::Result;
-use hooks_core::db::{FromRow, Session, Sql};
+use hooks_core::db::{FromRow, Session};
 use uuid::Uuid;
 
-/// The saved searches of the person $1.
-const LIST: Sql = Sql::new(
-    "searches_list",
-    "select name, query from saved_searches where person_id = $1 order by lower(name), name",
-);
-/// Saves the search $3 of the person $1 under the name $2, unless they already have $4 others.
-const SAVE: Sql = Sql::new(
-    "searches_save",
-    "insert into saved_searches (person_id, name, query)
-     select $1::uuid, $2::text, $3::text
-     where (select count(*) from saved_searches where person_id = $1 and name <> $2) < $4::bigint
-     on conflict (person_id, name) do update set query = excluded.query",
-);
-const DELETE: Sql =
-    Sql::new("searches_delete", "delete from saved_searches where person_id = $1 and name = $2");
-pub(super) const STATEMENTS: &[Sql] = &[LIST, SAVE, DELETE];
+hooks_core::statements! {
+    /// The saved searches of the person $1.
+    LIST = "select name, query from saved_searches where person_id = $1 order by lower(name), name";
+    /// Saves the search $3 of the person $1 under the name $2, unless they already have $4 others.
+    SAVE =
+        "insert into saved_searches (person_id, name, query)
+         select $1::uuid, $2::text, $3::text
+         where (select count(*) from saved_searches where person_id = $1 and name <> $2) < $4::bigint
+         on conflict (person_id, name) do update set query = excluded.query";
+    DELETE = "delete from saved_searches where person_id = $1 and name = $2";
+}
 
 /// Searches per person.
 pub const MOST: i64 = 20;

@@ -1,47 +1,34 @@
 //! Browser sessions.
 
 use super::Result;
-use hooks_core::db::{FromRow, Session, Sql};
+use hooks_core::db::{FromRow, Session};
 use std::net::IpAddr;
 use std::time::Duration;
 use time::OffsetDateTime;
 use uuid::Uuid;
 
-/// The session $1, if it has not expired.
-const FIND: Sql = Sql::new(
-    "sessions_find",
-    "select person_id, secret_hash, extract(epoch from now() - last_used_at)::float8 as idle_seconds
-     from sessions where id = $1 and expires_at > now()",
-);
-/// Creates the session $1 of the person $2, valid for $4 seconds.
-const CREATE: Sql = Sql::new(
-    "sessions_create",
-    "insert into sessions (id, person_id, secret_hash, expires_at, address, user_agent)
-     values ($1, $2, $3, now() + make_interval(secs => $4), $5, $6)",
-);
-/// Extends the session $1: it is now valid for $2 seconds from now.
-const PROLONG: Sql = Sql::new(
-    "sessions_prolong",
-    "update sessions set last_used_at = now(), expires_at = now() + make_interval(secs => $2) where id = $1",
-);
-/// Ends the session $1. If $2 is not null, only if it belongs to that person.
-const DELETE: Sql = Sql::new(
-    "sessions_delete",
-    "delete from sessions where id = $1 and ($2::uuid is null or person_id = $2)",
-);
-/// Ends all sessions of the person $1 except $2.
-const DELETE_OF: Sql = Sql::new(
-    "sessions_delete_of",
-    "delete from sessions where person_id = $1 and ($2::uuid is null or id <> $2)",
-);
-/// The sessions of the person $1 that have not expired, last used first.
-const LIST: Sql = Sql::new(
-    "sessions_list",
-    "select id, created_at, last_used_at, expires_at, address, user_agent
-     from sessions where person_id = $1 and expires_at > now()
-     order by last_used_at desc limit 200",
-);
-pub(super) const STATEMENTS: &[Sql] = &[FIND, CREATE, PROLONG, DELETE, DELETE_OF, LIST];
+hooks_core::statements! {
+    /// The session $1, if it has not expired.
+    FIND =
+        "select person_id, secret_hash, extract(epoch from now() - last_used_at)::float8 as idle_seconds
+         from sessions where id = $1 and expires_at > now()";
+    /// Creates the session $1 of the person $2, valid for $4 seconds.
+    CREATE =
+        "insert into sessions (id, person_id, secret_hash, expires_at, address, user_agent)
+         values ($1, $2, $3, now() + make_interval(secs => $4), $5, $6)";
+    /// Extends the session $1: it is now valid for $2 seconds from now.
+    PROLONG =
+        "update sessions set last_used_at = now(), expires_at = now() + make_interval(secs => $2) where id = $1";
+    /// Ends the session $1. If $2 is not null, only if it belongs to that person.
+    DELETE = "delete from sessions where id = $1 and ($2::uuid is null or person_id = $2)";
+    /// Ends all sessions of the person $1 except $2.
+    DELETE_OF = "delete from sessions where person_id = $1 and ($2::uuid is null or id <> $2)";
+    /// The sessions of the person $1 that have not expired, last used first.
+    LIST =
+        "select id, created_at, last_used_at, expires_at, address, user_agent
+         from sessions where person_id = $1 and expires_at > now()
+         order by last_used_at desc limit 200";
+}
 
 /// A session that has not expired.
 #[derive(Debug, FromRow)]

@@ -2,29 +2,21 @@
 
 use super::Result;
 use hooks_core::day::Day;
-use hooks_core::db::{FromRow, Session, Sql};
-use hooks_core::sql;
+use hooks_core::db::{FromRow, Session};
 use std::collections::BTreeSet;
 use time::OffsetDateTime;
 
-const HEADS: Sql = sql!("sources_heads.sql");
-/// Those of the sources $1 whose very first event was received on the day [$2, $3), at or after $4.
-const YOUNG: Sql = Sql::new(
-    "sources_young",
-    "select source from events
-     where source = any($1) and sequence = 1 and received_at >= $2 and received_at < $3 and received_at >= $4::timestamptz",
-);
-/// The newest handshakes of source $1.
-const HANDSHAKES: Sql = Sql::new(
-    "sources_handshakes",
-    "select at, kind, outcome from handshakes where source = $1 order by id desc limit 20",
-);
-/// When the provider of source $1 sent its secret in a handshake, and until when it may replace it.
-const CAPTURED: Sql = Sql::new(
-    "sources_captured",
-    "select captured_at, renewable_until from captured_secrets where source = $1",
-);
-pub(super) const STATEMENTS: &[Sql] = &[HEADS, YOUNG, HANDSHAKES, CAPTURED];
+hooks_core::statements! {
+    HEADS = include_str!("sources_heads.sql");
+    /// Those of the sources $1 whose very first event was received on the day [$2, $3), at or after $4.
+    YOUNG =
+        "select source from events
+         where source = any($1) and sequence = 1 and received_at >= $2 and received_at < $3 and received_at >= $4::timestamptz";
+    /// The newest handshakes of source $1.
+    HANDSHAKES = "select at, kind, outcome from handshakes where source = $1 order by id desc limit 20";
+    /// When the provider of source $1 sent its secret in a handshake, and until when it may replace it.
+    CAPTURED = "select captured_at, renewable_until from captured_secrets where source = $1";
+}
 
 /// The newest sequence of a source, and when it arrived.
 #[derive(Debug, Clone, FromRow)]

@@ -1,14 +1,14 @@
 //! The status of push subscriptions.
 
 use super::Result;
-use hooks_core::db::{FromRow, Session, Sql};
-use hooks_core::sql;
+use hooks_core::db::{FromRow, Session};
 use std::collections::HashMap;
 use time::OffsetDateTime;
 use tokio_postgres::Row;
 
-const STANDING: Sql = sql!("push_standing.sql");
-pub(super) const STATEMENTS: &[Sql] = &[STANDING];
+hooks_core::statements! {
+    STANDING = include_str!("push_standing.sql");
+}
 
 /// The current status of a subscription.
 #[derive(Debug, Clone, Default, FromRow)]

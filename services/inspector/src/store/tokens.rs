@@ -1,6 +1,5 @@
 use super::Result;
-use hooks_core::db::{FromRow, Session, Sql};
-use hooks_core::sql;
+use hooks_core::db::{FromRow, Session};
 use hooks_core::token::TokenKind;
 use serde::Serialize;
 use time::OffsetDateTime;
@@ -8,48 +7,36 @@ use time::serde::rfc3339;
 use utoipa::ToSchema;
 use uuid::Uuid;
 
-/// The token whose text has the hash $1, and why it has ended, if it has.
-const FIND: Sql = Sql::new(
-    "tokens_find",
-    "select id, name, kind, scopes, owner_id, ephemeral, created_at, expires_at, revoked_at, last_used_at,
-         case when revoked_at is not null then 'revoked' when expires_at <= now() then 'expired' end as ended
-     from tokens
-     where secret_hash = $1",
-);
-/// Records that the token $1 is used. Writes at most once per minute.
-const NOTE_USE: Sql = Sql::new(
-    "tokens_note_use",
-    "update tokens set last_used_at = now()
-     where id = $1 and (last_used_at is null or last_used_at < now() - interval '1 minute')",
-);
-/// Creates the token $1, valid for $8 seconds (null: until it is revoked).
-const CREATE: Sql = Sql::new(
-    "tokens_create",
-    "insert into tokens (id, name, kind, scopes, secret_hash, owner_id, ephemeral, expires_at)
-     values ($1, $2, $3, $4, $5, $6, $7, now() + make_interval(secs => $8))
-     returning id, name, kind, scopes, owner_id, ephemeral, created_at, expires_at, revoked_at, last_used_at",
-);
-const LIST: Sql = sql!("tokens_list.sql");
-/// The token $1, even if it has ended.
-const GET: Sql = Sql::new(
-    "tokens_get",
-    "select id, name, kind, scopes, owner_id, ephemeral, created_at, expires_at, revoked_at, last_used_at
-     from tokens where id = $1",
-);
-/// Revokes the token $1. If $2 is not null, only if it belongs to that person.
-const REVOKE: Sql = Sql::new(
-    "tokens_revoke",
-    "update tokens set revoked_at = now()
-     where id = $1 and revoked_at is null and ($2::uuid is null or owner_id = $2)",
-);
-/// Revokes all tokens of the person $1.
-const REVOKE_OF: Sql = Sql::new(
-    "tokens_revoke_of",
-    "update tokens set revoked_at = now() where owner_id = $1 and revoked_at is null",
-);
-/// Changes the owner of the token $1 to the person $2; null removes it.
-const SET_OWNER: Sql = Sql::new("tokens_set_owner", "update tokens set owner_id = $2 where id = $1");
-pub(super) const STATEMENTS: &[Sql] = &[FIND, NOTE_USE, CREATE, LIST, GET, REVOKE, REVOKE_OF, SET_OWNER];
+hooks_core::statements! {
+    /// The token whose text has the hash $1, and why it has ended, if it has.
+    FIND =
+        "select id, name, kind, scopes, owner_id, ephemeral, created_at, expires_at, revoked_at, last_used_at,
+             case when revoked_at is not null then 'revoked' when expires_at <= now() then 'expired' end as ended
+         from tokens
+         where secret_hash = $1";
+    /// Records that the token $1 is used. Writes at most once per minute.
+    NOTE_USE =
+        "update tokens set last_used_at = now()
+         where id = $1 and (last_used_at is null or last_used_at < now() - interval '1 minute')";
+    /// Creates the token $1, valid for $8 seconds (null: until it is revoked).
+    CREATE =
+        "insert into tokens (id, name, kind, scopes, secret_hash, owner_id, ephemeral, expires_at)
+         values ($1, $2, $3, $4, $5, $6, $7, now() + make_interval(secs => $8))
+         returning id, name, kind, scopes, owner_id, ephemeral, created_at, expires_at, revoked_at, last_used_at";
+    LIST = include_str!("tokens_list.sql");
+    /// The token $1, even if it has ended.
+    GET =
+        "select id, name, kind, scopes, owner_id, ephemeral, created_at, expires_at, revoked_at, last_used_at
+         from tokens where id = $1";
+    /// Revokes the token $1. If $2 is not null, only if it belongs to that person.
+    REVOKE =
+        "update tokens set revoked_at = now()
+         where id = $1 and revoked_at is null and ($2::uuid is null or owner_id = $2)";
+    /// Revokes all tokens of the person $1.
+    REVOKE_OF = "update tokens set revoked_at = now() where owner_id = $1 and revoked_at is null";
+    /// Changes the owner of the token $1 to the person $2; null removes it.
+    SET_OWNER = "update tokens set owner_id = $2 where id = $1";
+}
 
 /// A token without its text.
 #[derive(Debug, Clone, Serialize, ToSchema, FromRow)]

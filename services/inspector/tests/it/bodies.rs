@@ -43,7 +43,7 @@ async fn fault_of(desk: &Desk, admin: &Browser, route: &Route, schema: &Value) -
 async fn unknown_body_member_is_rejected_and_the_known_ones_are_listed() {
     let desk = Desk::open().await;
     let admin = desk.person("admin", "ada@example.com", &[]).await;
-    let document: Value = serde_json::from_str(&text(DEFAULT_SERVER)).expect("a description");
+    let document: Value = serde_json::from_str(&text(table(), DEFAULT_SERVER)).expect("a description");
     let mut faults = Vec::new();
     for route in table().iter().filter(|route| !route.is_page() && route.method.changes()) {
         let schema = schema_of(&document, route);

@@ -4,7 +4,7 @@ use hooks_core::ExposeSecret as _;
 use hooks_core::Secret;
 use hooks_core::config::{Config, Service, parse};
 use hooks_core::sealed::Keyring;
-use hooks_core::service::Places;
+use hooks_core::service::Addresses;
 use hooks_inspector::app::{self, Running, Seams};
 use hooks_inspector::moment::Moment;
 use hooks_testkit::db::TestDb;
@@ -75,13 +75,13 @@ impl Desk {
         let keyring = Keyring::parse(&Keyring::mint("k1")).expect("a key");
         let seams = Seams { keyring: Some(keyring), ..seams };
         let running =
-            app::build(config(&db, extra), &Places::free(), seams).await.expect("the inspector starts");
+            app::build(config(&db, extra), &Addresses::free(), seams).await.expect("the inspector starts");
         let began = OffsetDateTime::now_utc().replace_nanosecond(0).expect("a whole second");
         Self { db, running, began }
     }
 
     pub fn address(&self) -> SocketAddr {
-        self.running.address
+        self.running.skeleton.address
     }
 
     fn headers(&self, who: &As<'_>) -> Vec<(String, String)> {

@@ -2,18 +2,22 @@
 
 use crate::desk::{As, Desk};
 use hooks_inspector::api::openapi::{DEFAULT_SERVER, text};
+use hooks_inspector::routes::table;
 use hooks_testkit::generated;
 use serde_json::Value;
 
 #[test]
 fn checked_in_description_is_current() {
-    generated::assert_current(concat!(env!("CARGO_MANIFEST_DIR"), "/openapi.json"), &text(DEFAULT_SERVER));
+    generated::assert_current(
+        concat!(env!("CARGO_MANIFEST_DIR"), "/openapi.json"),
+        &text(table(), DEFAULT_SERVER),
+    );
 }
 
 /// Client generators turn operation ids into function names.
 #[test]
 fn references_resolve_and_operation_ids_are_unique() {
-    let document: Value = serde_json::from_str(&text(DEFAULT_SERVER)).expect("JSON");
+    let document: Value = serde_json::from_str(&text(table(), DEFAULT_SERVER)).expect("JSON");
     let mut names = Vec::new();
     let mut references = Vec::new();
     collect(&document, &mut names, &mut references);
@@ -53,7 +57,7 @@ fn description_suits_client_generators() {
         }
         value.as_array().into_iter().flatten().for_each(|inner| check(inner, path));
     }
-    let document: Value = serde_json::from_str(&text(DEFAULT_SERVER)).expect("JSON");
+    let document: Value = serde_json::from_str(&text(table(), DEFAULT_SERVER)).expect("JSON");
     check(&document, "");
     assert_eq!(document["info"]["license"]["identifier"], "MIT OR Apache-2.0");
 }
@@ -70,7 +74,7 @@ async fn served_description_names_the_address_it_was_fetched_from() {
 /// Only changes with a browser's session need the CSRF token.
 #[test]
 fn description_requires_the_csrf_token_for_changes_with_a_session() {
-    let document: Value = serde_json::from_str(&text(DEFAULT_SERVER)).expect("JSON");
+    let document: Value = serde_json::from_str(&text(table(), DEFAULT_SERVER)).expect("JSON");
     let security = |path: &str, method: &str| document["paths"][path][method]["security"].clone();
     let with_csrf = serde_json::json!([{"token": []}, {"session": [], "csrf": []}]);
     assert_eq!(security("/api/push-subscriptions", "post"), with_csrf);

@@ -184,7 +184,7 @@ async fn overview_plots_rejected_requests_and_running_workers() {
     let desk = Desk::open().await;
     let ada = desk.person("admin", "ada@example.com", &[]).await;
     desk.store("alpha", "1 hour", &[Stored { body: b"{}", ..Stored::default() }]).await;
-    let take = statements().into_iter().find(|sql| sql.name == "samples_take").expect("the statement");
+    let take = statements().into_iter().find(|sql| sql.name == "samples::TAKE").expect("the statement");
     // In one transaction, so that all rows belong to the same minute.
     let happened = format!(
         "insert into rejected_requests (source, at, verdict, status, certain, reasons, method, target, headers, body, body_bytes)
@@ -271,7 +271,7 @@ async fn all_events_of_the_first_hour_are_counted() {
     desk.store("alpha", "10 minutes", &[Stored::default(); 3]).await;
     desk.store("beta", "90 minutes", &[Stored::default(); 3]).await;
     // Take the first sample after the events.
-    let take = statements().into_iter().find(|sql| sql.name == "samples_take");
+    let take = statements().into_iter().find(|sql| sql.name == "samples::TAKE");
     let take = format!("delete from samples; {}", take.expect("the sampler's").text);
     desk.db.client().await.batch_execute(&take).await.expect("a sample");
     desk.store("beta", "1 minute", &[Stored::default(); 2]).await;

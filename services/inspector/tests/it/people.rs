@@ -1,7 +1,6 @@
 //! Tests invites and the administration of users.
 
 use crate::desk::{As, Desk, PASSWORD};
-use hooks_core::ExposeSecret as _;
 use serde_json::json;
 
 #[tokio::test]
@@ -147,20 +146,19 @@ async fn audit_log_is_filtered_and_exported() {
 #[tokio::test]
 async fn first_administrator_signs_up_with_a_bootstrap_invite() {
     let desk = Desk::open().await;
-    let target = hooks_core::db::Target::parse(&hooks_core::Secret::from(desk.db.url())).expect("a URL");
-    let options = hooks_core::db::SessionOptions::service("test");
-    let session = hooks_core::db::connect(&target, &options).await.expect("connects");
-    let make = async || hooks_core::invite::bootstrap(&session).await.expect("a statement");
-    let (old, new) = (make().await.expect("an invite"), make().await.expect("another"));
+    let url = desk.db.url();
+    let env = [("HOOKS_DATABASE_URL", url.as_str())];
+    let invite = async || {
+        let link = hooks_testkit::process::run("hooksctl", &["admin", "init"], &env, b"").await.stdout;
+        link.trim().split_once("code=").map(|(_, code)| code.to_owned())
+    };
+    let (unused, code) = (invite().await.expect("an invite"), invite().await.expect("another"));
     let wish =
         |code: &str, email: &str| json!({"code": code, "email": email, "name": "N", "password": PASSWORD});
     let signup = "/api/auth/signup";
-    assert_eq!(
-        desk.call(As::Nobody, "POST", signup, wish(old.code.expose_secret(), "a@example.com")).await.status,
-        410
-    );
-    let made = desk.call(As::Nobody, "POST", signup, wish(new.code.expose_secret(), "ada@example.com")).await;
+    let made = desk.call(As::Nobody, "POST", signup, wish(&code, "ada@example.com")).await;
     assert_eq!((made.status, made.json()["role"].clone()), (201, json!("admin")), "{}", made.text());
-    assert!(make().await.is_none());
+    assert!(invite().await.is_none());
+    assert_eq!(desk.call(As::Nobody, "POST", signup, wish(&unused, "a@example.com")).await.status, 409);
     assert_eq!(desk.audited().await[0], ("invite.create".to_owned(), "done".to_owned()));
 }

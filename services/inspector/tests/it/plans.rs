@@ -40,14 +40,14 @@ async fn each_statement_on_the_log_reads_one_day() {
     let today = "date_trunc('day', now() at time zone 'UTC') at time zone 'UTC'";
     let tomorrow = format!("({today} + interval '1 day')");
     let calls = [
-        ("events_list", format!("array['alpha'], array[0], array[3], {today}, {tomorrow}, 50")),
-        ("events_search", format!("array['alpha'], array[3], {today}, {tomorrow}, 50, 1000")),
-        ("events_show", format!("'alpha', 1, {today}, {tomorrow}, 1000")),
-        ("events_body", format!("'alpha', 1, {today}, {tomorrow}")),
-        ("events_newest", format!("'alpha', 4, {today}, {tomorrow}, 50, 1000")),
-        ("events_after", format!("'alpha', 1, 50, {today}, {tomorrow}")),
-        ("sources_young", format!("array['alpha'], {today}, {tomorrow}, {today}")),
-        ("index_page", format!("'alpha', 1, {today}, {tomorrow}, 50, 1000")),
+        ("events::LIST", format!("array['alpha'], array[0], array[3], {today}, {tomorrow}, 50")),
+        ("events::SEARCH", format!("array['alpha'], array[3], {today}, {tomorrow}, 50, 1000")),
+        ("events::SHOW", format!("'alpha', 1, {today}, {tomorrow}, 1000")),
+        ("events::BODY", format!("'alpha', 1, {today}, {tomorrow}")),
+        ("events::NEWEST", format!("'alpha', 4, {today}, {tomorrow}, 50, 1000")),
+        ("events::AFTER", format!("'alpha', 1, 50, {today}, {tomorrow}")),
+        ("sources::YOUNG", format!("array['alpha'], {today}, {tomorrow}, {today}")),
+        ("index::PAGE", format!("'alpha', 1, {today}, {tomorrow}, 50, 1000")),
     ];
     let touching: Vec<_> = statements()
         .into_iter()
@@ -58,9 +58,9 @@ async fn each_statement_on_the_log_reads_one_day() {
             .iter()
             .find(|(name, _)| *name == sql.name)
             .unwrap_or_else(|| panic!("{} is missing: add its parameters to `calls`", sql.name));
-        let prepare = format!("prepare {} as {}", sql.name, sql.text);
+        let prepare = format!("prepare {:?} as {}", sql.name, sql.text);
         client.batch_execute(&prepare).await.unwrap_or_else(|error| panic!("{}: {error:?}", sql.name));
-        let explain = format!("explain (format json, analyze, buffers) execute {}({params})", sql.name);
+        let explain = format!("explain (format json, analyze, buffers) execute {:?}({params})", sql.name);
         let row =
             client.query_one(&explain, &[]).await.unwrap_or_else(|error| panic!("{}: {error:?}", sql.name));
         let plan: Value = row.get(0);
@@ -89,7 +89,7 @@ async fn list_costs_the_same_anywhere_in_a_long_day() {
         )
         .await
         .expect("a long day");
-    let sql = statements().into_iter().find(|sql| sql.name == "events_ranges").expect("the statement");
+    let sql = statements().into_iter().find(|sql| sql.name == "events::RANGES").expect("the statement");
     client
         .batch_execute(&format!("set plan_cache_mode = force_custom_plan; prepare ranges as {}", sql.text))
         .await

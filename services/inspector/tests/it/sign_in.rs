@@ -1,7 +1,7 @@
 //! Tests sign-in, sessions and the protection of both.
 
 use crate::desk::{As, Desk, PASSWORD, browser_of};
-use hooks_core::service::Places;
+use hooks_core::service::Addresses;
 use serde_json::json;
 
 #[tokio::test]
@@ -117,7 +117,7 @@ async fn password_guessing_is_limited_per_address_across_accounts_and_instances(
     let desk = Desk::open_with("trusted_proxies: [127.0.0.1]").await;
     let second = hooks_inspector::app::build(
         crate::desk::config(&desk.db, "trusted_proxies: [127.0.0.1]"),
-        &Places::free(),
+        &Addresses::free(),
         Default::default(),
     )
     .await

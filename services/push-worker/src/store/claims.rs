@@ -3,7 +3,7 @@
 use super::*;
 use hooks_core::day::Day;
 use hooks_core::db::{FromRow, transaction};
-use hooks_core::push::settings::Settings;
+use hooks_push::settings::Settings;
 use std::collections::HashMap;
 use std::time::Duration;
 use time::OffsetDateTime;

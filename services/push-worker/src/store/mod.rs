@@ -14,91 +14,60 @@ pub use filters::{
 };
 pub use results::{Disabled, Health, HealthRules, Recorded, Row, record, update_health};
 
-use hooks_core::db::{FromRow, Session, Sql};
-use hooks_core::{ids, sql};
+use hooks_core::db::{FromRow, Session};
+use hooks_core::ids;
 
 type Error = tokio_postgres::Error;
 
-const PICK: Sql = sql!("pick.sql");
-const CLAIM_DUE: Sql = sql!("claim_due.sql");
-const RECLAIM: Sql = sql!("reclaim.sql");
-const FAN_OUT: Sql = sql!("fan_out.sql");
-const CONFIRM: Sql = sql!("confirm.sql");
-const FETCH_EVENTS: Sql = sql!("fetch_events.sql");
-const FETCH_BODY: Sql = Sql::new(
-    "fetch_body",
-    "select body from events where source = $1 and sequence = $2 and received_at = $3",
-);
-const FILTERED: Sql = sql!("filtered.sql");
-const HAS_FILTERS: Sql =
-    Sql::new("has_filters", "select from subscription_cursors where filter_id is not null limit 1");
-/// The filters of the subscriptions $1.
-const FILTERS: Sql = Sql::new(
-    "filters",
-    "select c.filter_id, s.\"where\" as filter
-     from subscription_cursors c
-     join push_subscriptions s on s.id = c.subscription_id
-     where c.subscription_id = any($1::text[]) and c.filter_id is not null",
-);
-const NEXT_DAY: Sql = sql!("next_day.sql");
-const NEXT_EVENTS: Sql = sql!("next_events.sql");
-const PASS_EVENTS: Sql = sql!("pass_events.sql");
-const LOCK_DELIVERIES: Sql = sql!("lock_deliveries.sql");
-const RECORD: Sql = sql!("record.sql");
-const RECORD_OWNED: Sql = sql!("record_owned.sql");
-const GIVE_BACK: Sql = sql!("give_back.sql");
-const LOCK_CURSORS: Sql = sql!("lock_cursors.sql");
-const GIVE_BACK_UNKNOWN: Sql = sql!("give_back_unknown.sql");
-/// Marks deliveries as failed whose event no longer exists. Records no attempt, because no request was sent.
-const FAIL_UNSENT: Sql = Sql::new(
-    "fail_unsent",
-    "update deliveries d
-     set state = 'failed', failure = a.failure, completed_at = clock_timestamp(), claim_token = null, claim_expires_at = null
-     from unnest($1::text[], $2::uuid[], $3::text[]) as a(id, token, failure)
-     where d.id = a.id and d.claim_token = a.token
-     returning d.id",
-);
-const UPDATE_HEALTH: Sql = sql!("update_health.sql");
-const PROTOCOL: Sql = Sql::new("protocol", "select version from claim_protocol");
-const DEPTH: Sql = sql!("depth.sql");
-/// Stores an event about a subscription on `hooks.system`. Within a minute of the last one, only counts it.
-const ANNOUNCE: Sql = Sql::new("announce", "select append_system_event($1, $2, $3, $4, $5) as number");
-/// Finds counted events that may be stored now.
-const WITHHELD: Sql = Sql::new(
-    "withheld",
-    "select subscription_id, kind from system_notices
-     where withheld > 0 and announced_at < now() - interval '1 minute'
-     limit 100",
-);
-
-/// All statements. A test prepares them.
-pub const STATEMENTS: &[Sql] = &[
-    PICK,
-    CLAIM_DUE,
-    RECLAIM,
-    FAN_OUT,
-    CONFIRM,
-    FETCH_EVENTS,
-    FETCH_BODY,
-    FILTERED,
-    HAS_FILTERS,
-    FILTERS,
-    NEXT_DAY,
-    NEXT_EVENTS,
-    PASS_EVENTS,
-    LOCK_DELIVERIES,
-    RECORD,
-    RECORD_OWNED,
-    GIVE_BACK,
-    LOCK_CURSORS,
-    GIVE_BACK_UNKNOWN,
-    FAIL_UNSENT,
-    UPDATE_HEALTH,
-    PROTOCOL,
-    DEPTH,
-    ANNOUNCE,
-    WITHHELD,
-];
+hooks_core::statements! {
+    PICK = include_str!("pick.sql");
+    CLAIM_DUE = include_str!("claim_due.sql");
+    RECLAIM = include_str!("reclaim.sql");
+    FAN_OUT = include_str!("fan_out.sql");
+    CONFIRM = include_str!("confirm.sql");
+    FETCH_EVENTS = include_str!("fetch_events.sql");
+    FETCH_BODY = "select body from events where source = $1 and sequence = $2 and received_at = $3";
+    FILTERED = include_str!("filtered.sql");
+    HAS_FILTERS = "select from subscription_cursors where filter_id is not null limit 1";
+    /// The filters of the subscriptions $1.
+    FILTERS =
+        "select c.filter_id, s.\"where\" as filter
+         from subscription_cursors c
+         join push_subscriptions s on s.id = c.subscription_id
+         where c.subscription_id = any($1::text[]) and c.filter_id is not null";
+    /// The day of the first event of source $1 after sequence $2, and the day's last sequence, which is null for the
+    /// newest day. Returns no row if nothing after $2 is stored.
+    NEXT_DAY =
+        "select day, last_sequence
+         from event_days
+         where source = $1 and (last_sequence is null or last_sequence > $2)
+         order by first_sequence limit 1";
+    NEXT_EVENTS = include_str!("next_events.sql");
+    PASS_EVENTS = include_str!("pass_events.sql");
+    LOCK_DELIVERIES = include_str!("lock_deliveries.sql");
+    RECORD_LATE = include_str!("record_late.sql");
+    RECORD_OWNED = include_str!("record_owned.sql");
+    GIVE_BACK = include_str!("give_back.sql");
+    LOCK_CURSORS = include_str!("lock_cursors.sql");
+    GIVE_BACK_UNKNOWN = include_str!("give_back_unknown.sql");
+    /// Marks deliveries as failed whose event no longer exists. Records no attempt, because no request was sent.
+    FAIL_UNSENT =
+        "update deliveries d
+         set state = 'failed', failure = a.failure, completed_at = clock_timestamp(), claim_token = null, claim_expires_at = null
+         from unnest($1::text[], $2::uuid[], $3::text[]) as a(id, token, failure)
+         where d.id = a.id and d.claim_token = a.token
+         returning d.id";
+    UPDATE_HEALTH = include_str!("update_health.sql");
+    PROTOCOL = "select version from claim_protocol";
+    DEPTH = include_str!("depth.sql");
+    /// Stores an event about a subscription on `hooks.system`. Within a minute of the last one, only counts it.
+    ANNOUNCE = "select append_system_event($1, $2, $3, $4, $5) as number";
+    /// Finds counted events that may be stored now.
+    WITHHELD =
+        "select subscription_id, kind from system_notices
+         where withheld > 0 and announced_at < now() - interval '1 minute'
+         limit 100";
+}
 
 /// The version of the claim protocol in the database (L12).
 pub async fn protocol(session: &Session) -> Result<i32, Error> {

@@ -1,8 +1,8 @@
 -- Records the results of claims that this worker still owns, and updates their deliveries (L3 to L6). This one statement
 -- is the whole transaction. The update compares the token with the newest version of the row, so a claim that was
--- superseded, or whose result an interrupted commit has recorded, is left out. record.sql handles those.
+-- superseded, or whose result an interrupted commit has recorded, is left out. record_late.sql handles those.
 --
--- The parameters are those of record.sql. Returns the recorded results.
+-- The parameters are those of record_late.sql. Returns the recorded results.
 with given as materialized (
     select *
     from unnest($2::text[], $3::uuid[], $4::float8[], $5::int[], $6::text[], $7::int[], $8::text[], $9::text[],

@@ -75,7 +75,7 @@ async fn record_others(
 ) -> Result<Vec<Recorded>, Error> {
     // Prepare both statements first, so that the four messages below need only one round trip.
     let lock = session.statement(LOCK_DELIVERIES).await?;
-    let write = session.statement(RECORD).await?;
+    let write = session.statement(RECORD_LATE).await?;
     let columns = Columns::of(batch);
     let lock_params: [&(dyn ToSql + Sync); 1] = [&columns.ids];
     let params = columns.params(&protocol, &worker);

@@ -2,7 +2,7 @@
 
 use crate::rig::*;
 use hooks_core::db::PROTOCOL_VERSION;
-use hooks_core::push::settings::NewSubscription;
+use hooks_push::settings::NewSubscription;
 use hooks_push_worker::claim::{ClaimRequest, Unproven, claim};
 use hooks_push_worker::store::STATEMENTS;
 use hooks_testkit::receiver::Receiver;

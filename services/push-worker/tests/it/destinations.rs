@@ -2,9 +2,9 @@
 
 use crate::rig::*;
 use futures_util::future::BoxFuture;
-use hooks_core::push::destination::{Policy, Resolver};
-use hooks_core::push::settings::NewSubscription;
 use hooks_inspector::ops::push::subscriptions::{self, Desk};
+use hooks_push::destination::{Policy, Resolver};
+use hooks_push::settings::NewSubscription;
 use hooks_push_worker::cut::Cut;
 use hooks_push_worker::outgoing::Outgoing;
 use hooks_push_worker::seams::Seams;
@@ -87,7 +87,7 @@ async fn ds1_internal_addresses_are_blocked_in_every_notation() {
     let mut all = Vec::new();
     for host in hosts {
         let new = NewSubscription {
-            start: hooks_core::push::settings::Start::After(0),
+            start: hooks_push::settings::Start::After(0),
             ..NewSubscription::new(host, SOURCE, &format!("http://{host}/"))
         };
         let made =

@@ -2,9 +2,9 @@
 
 use crate::rig::*;
 use hooks_core::db::PROTOCOL_VERSION;
-use hooks_core::push::settings::NewSubscription;
 use hooks_inspector::ops::push::event_replay::{Push, To, replay_event};
 use hooks_inspector::ops::push::subscriptions;
+use hooks_push::settings::NewSubscription;
 use hooks_push_worker::store::{self, Passing};
 use hooks_testkit::config::ConfigFile;
 use hooks_testkit::http::get;
@@ -62,7 +62,7 @@ async fn only_matching_events_get_a_delivery() {
     assert_eq!(delivered(&rig, &all).await.len(), 10);
     let requests = |path| receiver.requests_to(path).len();
     assert_eq!((requests("/few"), requests("/none"), requests("/all")), (2, 0, 10));
-    let metrics = get(worker.0.admin, "/metrics", &[]).await.text();
+    let metrics = get(worker.0.skeleton.admin_address, "/metrics", &[]).await.text();
     for line in ["{subscription=\"few\"} 8\n", "{subscription=\"none\"} 10\n"] {
         assert!(metrics.contains(&format!("hooks_push_filtered_out_total{line}")), "{metrics}");
     }

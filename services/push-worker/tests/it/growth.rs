@@ -8,9 +8,9 @@ use hooks_testkit::db::TestDb;
 
 /// The partitions in the plan of a statement with these arguments.
 async fn partitions_in_plan(client: &tokio_postgres::Client, sql: Sql, args: &str) -> Vec<String> {
-    let prepare = format!("prepare {} as {}", sql.name, sql.text);
+    let prepare = format!("prepare {:?} as {}", sql.name, sql.text);
     client.batch_execute(&prepare).await.unwrap_or_else(|error| panic!("{}: {error:?}", sql.name));
-    let explain = format!("explain (costs off) execute {}({args})", sql.name);
+    let explain = format!("explain (costs off) execute {:?}({args})", sql.name);
     let rows = client.query(&explain, &[]).await.unwrap_or_else(|error| panic!("{}: {error:?}", sql.name));
     let plan: Vec<String> = rows.iter().map(|row| row.get(0)).collect();
     let mut names: Vec<String> = plan
@@ -44,22 +44,22 @@ async fn statements_use_only_one_of_400_partitions() {
     let token = "'00000000-0000-0000-0000-000000000000'";
     let worker = [
         (
-            "fan_out",
+            "store::FAN_OUT",
             format!(
                 "1, '{{a}}', '{{1}}', '{{d}}', array[{token}]::uuid[], 60, 'w', {day}, {lower}, {upper}, 1"
             ),
         ),
-        ("fetch_events", format!("'{{a}}', '{{1}}', array[{lower}], {lower}, {upper}, 10")),
-        ("fetch_body", format!("'a', 1, {lower}")),
+        ("store::FETCH_EVENTS", format!("'{{a}}', '{{1}}', array[{lower}], {lower}, {upper}, 10")),
+        ("store::FETCH_BODY", format!("'a', 1, {lower}")),
     ];
     for (name, args) in &worker {
         let seen = partitions_in_plan(&client, named(STATEMENTS, name), args).await;
         assert_eq!(seen.len(), 1, "{name}: {seen:?}");
     }
     let operators = [
-        ("retry_delivery", format!("'d', {lower}, {upper}")),
-        ("retry_picked", format!("'{{d}}', {lower}, {upper}")),
-        ("find_event", format!("'a', 1, {lower}, {upper}")),
+        ("statements::RETRY_DELIVERY", format!("'d', {lower}, {upper}")),
+        ("statements::RETRY_PICKED", format!("'{{d}}', {lower}, {upper}")),
+        ("statements::FIND_EVENT", format!("'a', 1, {lower}, {upper}")),
     ];
     for (name, args) in &operators {
         let seen =

@@ -5,10 +5,10 @@ use hooks_core::Secret;
 use hooks_core::config::{Config, Retention, Service, parse};
 use hooks_core::db::{Session, SessionOptions, Target, connect};
 use hooks_core::sealed::Keyring;
-use hooks_core::service::Places;
+use hooks_core::service::Addresses;
 use hooks_core::service::Running as _;
 use hooks_inspector::ops::push::{deliveries, subscriptions};
-use hooks_maintenance::{Error, Outcome, Report, STATEMENTS, Settings};
+use hooks_maintenance::{Error, Report, RunResult, STATEMENTS, Settings};
 use hooks_push_worker::app;
 use hooks_push_worker::claim::claim;
 use hooks_push_worker::seams::Seams;
@@ -49,8 +49,8 @@ async fn open(db: &TestDb) -> Session {
 
 async fn run(session: &Session) -> Report {
     match hooks_maintenance::run_once(session, &settings()).await.expect("a round of maintenance") {
-        Outcome::Done(report) => report,
-        Outcome::Busy => panic!("no other process runs maintenance"),
+        RunResult::Done(report) => report,
+        RunResult::Busy => panic!("no other process runs maintenance"),
     }
 }
 
@@ -154,13 +154,13 @@ async fn only_one_process_runs_maintenance_at_a_time() {
         hooks_maintenance::run_once(&two, &settings)
     );
     let dropped = [a, b].map(|outcome| match outcome.expect("no error") {
-        Outcome::Done(report) => report.partitions_dropped.len(),
-        Outcome::Busy => 0,
+        RunResult::Done(report) => report.partitions_dropped.len(),
+        RunResult::Busy => 0,
     });
     assert_eq!(dropped.iter().sum::<usize>(), 1);
     let holder = db.client().await;
     holder.execute("select pg_advisory_lock($1)", &[&0x686f_6f6b_735f_6d74_i64]).await.expect("lock");
-    assert!(matches!(hooks_maintenance::run_once(&one, &settings).await, Ok(Outcome::Busy)));
+    assert!(matches!(hooks_maintenance::run_once(&one, &settings).await, Ok(RunResult::Busy)));
 }
 
 #[tokio::test]
@@ -247,7 +247,8 @@ async fn sessions_and_audit_rows_are_deleted_after_their_retention() {
         .await
         .expect("rows");
     let kept = Settings { audit_retention: Retention::For(Duration::from_secs(90 * 86_400)), ..settings() };
-    let Outcome::Done(report) = hooks_maintenance::run_once(&open(&db).await, &kept).await.expect("a round")
+    let RunResult::Done(report) =
+        hooks_maintenance::run_once(&open(&db).await, &kept).await.expect("a round")
     else {
         panic!("no other process runs maintenance")
     };
@@ -280,12 +281,12 @@ async fn worker_runs_maintenance_at_startup_or_reports_missing_privileges() {
         let config = Config { maintenance_url: Some(Secret::from(db.url_for(role))), ..config };
         let seams = Seams::real(&config.push).expect("an HTTP client");
         let keyring = Keyring::parse(&Keyring::mint("k1")).expect("a key");
-        let running = app::build(config, keyring, &Places::free(), seams).await.expect("starts");
+        let running = app::build(config, keyring, &Addresses::free(), seams).await.expect("starts");
         until(Duration::from_secs(20), "the first round", async || {
             let gone = count(&db, "short").await == 0;
-            let notes = running.readiness.notes().join("; ");
+            let notes = running.skeleton.readiness.notes().join("; ");
             let done = if note.is_empty() { gone } else { !gone && notes.contains(note) };
-            if done && running.readiness.is_ready() { Ok(()) } else { Err(notes) }
+            if done && running.skeleton.readiness.is_ready() { Ok(()) } else { Err(notes) }
         })
         .await;
         running.stop().await;

@@ -2,8 +2,8 @@
 
 use crate::rig::*;
 use hooks_core::Clock;
-use hooks_core::push::settings::NewSubscription;
 use hooks_inspector::ops::push::subscriptions;
+use hooks_push::settings::NewSubscription;
 use hooks_push_worker::seams::Seams;
 use hooks_testkit::config::ConfigFile;
 use hooks_testkit::db::TestDb;

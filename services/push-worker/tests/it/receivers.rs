@@ -2,9 +2,9 @@
 
 use crate::rig::*;
 use hooks_core::config::RetrySchedule;
-use hooks_core::push::settings::NewSubscription;
 use hooks_inspector::ops::push::event_replay::send_test;
 use hooks_inspector::ops::push::{deliveries, subscriptions};
+use hooks_push::settings::NewSubscription;
 use hooks_push_worker::store::{self, Health, HealthRules};
 use hooks_testkit::gate::Gate;
 use hooks_testkit::receiver::{Receiver, Script};
@@ -207,13 +207,13 @@ async fn delivery_is_counted_in_the_metrics() {
     let receiver = Receiver::start().await;
     let subscription = rig.subscribe("one", &receiver.url("/")).await;
     let worker = rig.worker("").await;
-    until(PATIENCE, "the worker to be ready", async || worker.0.readiness.is_ready()).await;
+    until(PATIENCE, "the worker to be ready", async || worker.0.skeleton.readiness.is_ready()).await;
     rig.events(1).await;
     rig.db.execute("select pg_notify('hooks', $1)", &[&SOURCE]).await;
     rig.settled(&subscription, "delivered", 1).await;
     let get = hooks_testkit::http::request("GET", "/metrics", &[("Connection", "close")], b"");
     until(PATIENCE, "the metrics to count the delivery", async || {
-        let page = hooks_testkit::http::exchange(worker.0.admin, &get).await.text();
+        let page = hooks_testkit::http::exchange(worker.0.skeleton.admin_address, &get).await.text();
         let wanted = ["hooks_push_claims_total 1", "hooks_push_attempts_total{outcome=\"succeeded\"} 1"];
         let told =
             wanted.iter().all(|line| page.contains(line)) && page.contains("hooks_push_oldest_due_seconds");

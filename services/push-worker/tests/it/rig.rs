@@ -4,11 +4,11 @@ use hooks_core::Secret;
 use hooks_core::config::{Config, Service, parse};
 use hooks_core::db::{PROTOCOL_VERSION, Session, SessionOptions, Target, connect};
 use hooks_core::event::encode_headers;
-use hooks_core::push::destination::{Policy, SystemResolver};
-use hooks_core::push::settings::{NewSubscription, Start};
 use hooks_core::sealed::Keyring;
-use hooks_core::service::{Places, Running as _};
+use hooks_core::service::{Addresses, Running as _};
 use hooks_inspector::ops::push::subscriptions::{self, Desk};
+use hooks_push::destination::{Policy, SystemResolver};
+use hooks_push::settings::{NewSubscription, Start};
 use hooks_push_worker::app::{self, Running};
 use hooks_push_worker::backoff::DueReason;
 use hooks_push_worker::claim::{Batch, ClaimRequest, Unproven, claim};
@@ -269,7 +269,7 @@ impl Rig {
 
     pub async fn start(&self, config: Config, change: impl FnOnce(Seams) -> Seams) -> Worker {
         let seams = change(Seams::real(&config.push).expect("an HTTP client"));
-        Worker(app::build(config, keyring(), &Places::free(), seams).await.expect("the worker starts"))
+        Worker(app::build(config, keyring(), &Addresses::free(), seams).await.expect("the worker starts"))
     }
 }
 

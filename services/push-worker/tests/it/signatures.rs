@@ -6,9 +6,9 @@ use base64::engine::general_purpose::STANDARD;
 use hmac::{Hmac, KeyInit, Mac};
 use hooks_core::ExposeSecret as _;
 use hooks_core::Secret;
-use hooks_core::push::settings::NewSubscription;
-use hooks_core::sealed::Place;
+use hooks_core::sealed::Location;
 use hooks_inspector::ops::push::{secrets, subscriptions};
+use hooks_push::settings::NewSubscription;
 use hooks_testkit::receiver::Receiver;
 use sha2::Sha256;
 use std::time::Duration;
@@ -142,7 +142,7 @@ async fn standard_webhooks_secret_is_decoded_unless_it_is_from_an_older_version(
         async || secrets::signs_with_text(&operator, &keyring(), &made.subscription).await.expect("known");
     assert!(!with_text().await);
     // Older versions stored the secret in this form.
-    let sealed = keyring().seal(&Secret::from(encoded), Place { row: &id, column: "secret" });
+    let sealed = keyring().seal(&Secret::from(encoded), Location { row: &id, column: "secret" });
     rig.db.execute("update push_subscriptions set secret = $1", &[&sealed]).await;
     signed_with(2, encoded.as_bytes()).await;
     assert!(with_text().await);

@@ -3,8 +3,9 @@
 use super::selection::Verdicts;
 use crate::backfill::Missed;
 use crate::document::is_large;
-use crate::frame::{self, Sending, Stored};
+use crate::frame::{self, Sending};
 use crate::store::PageRow;
+use crate::store::Stored;
 use bytes::Bytes;
 use std::sync::Arc;
 use time::OffsetDateTime;
@@ -57,7 +58,7 @@ impl Entry {
 
 /// A range of a source's events: all stored events after the requested cursor, up to and including `through`.
 #[derive(Debug)]
-pub struct Page {
+pub struct EntryPage {
     pub entries: Vec<Arc<Entry>>,
     pub through: i64,
     /// Events that retention removed between the cursor and the first entry. Only set if the request has `resumes`.

@@ -1,6 +1,6 @@
 //! State that all listeners of one source share: its ring, replays, newest known head and wake-up.
 
-use super::entry::{Entry, Page};
+use super::entry::{Entry, EntryPage};
 use super::ring::{Found, Ring};
 use super::selection::Selectors;
 use crate::metrics::SourceMetrics;
@@ -151,14 +151,14 @@ impl Feed {
         self.wake.subscribe()
     }
 
-    pub(super) fn load(&self, base: i64, page: Page) {
+    pub(super) fn load(&self, base: i64, page: EntryPage) {
         let ring = Ring::new(self.ring_limit, base, page);
         self.metrics.ring_bytes.set(ring.weight() as i64);
         *self.write_ring() = Some(ring);
         self.wake.send_replace(());
     }
 
-    pub(super) fn extend(&self, page: Page) {
+    pub(super) fn extend(&self, page: EntryPage) {
         if let Some(ring) = self.write_ring().as_mut() {
             ring.extend(page);
             self.metrics.ring_bytes.set(ring.weight() as i64);

@@ -11,7 +11,7 @@ mod replays;
 mod ring;
 mod selection;
 
-pub use entry::{Entry, Page};
+pub use entry::{Entry, EntryPage};
 pub use feed::{Attached, Feed, Next, SourceRules};
 pub use reader::PageRequest;
 pub use ring::Found;
@@ -206,7 +206,7 @@ impl Hub {
 
     /// Reads the next page for a listener whose cursor is older than the ring. Waits for a free catch-up slot and
     /// retries until it succeeds.
-    pub fn read_page(&self, request: PageRequest) -> AbortOnDropHandle<Page> {
+    pub fn read_page(&self, request: PageRequest) -> AbortOnDropHandle<EntryPage> {
         let database = self.database.clone();
         let (permits, metrics) = (Arc::clone(&self.catch_up), self.metrics.clone());
         self.database.spawn(async move {

@@ -1,6 +1,6 @@
 //! Reads ranges of the log into pages.
 
-use super::entry::{Entry, Page};
+use super::entry::{Entry, EntryPage};
 use crate::backfill::Missed;
 use crate::frame::LONGEST_INLINE_BODY;
 use crate::store::{self, DayQuery, Head, PageRow};
@@ -38,9 +38,11 @@ pub struct PageRequest {
 }
 
 /// Reads the next page after a cursor of any age.
-pub async fn page(session: &Session, request: &PageRequest) -> Result<Page, Error> {
+pub async fn page(session: &Session, request: &PageRequest) -> Result<EntryPage, Error> {
     let mut page = match store::day_after(session, &request.source, request.after).await? {
-        None => Page { entries: Vec::new(), through: request.head.sequence.max(request.after), gone: None },
+        None => {
+            EntryPage { entries: Vec::new(), through: request.head.sequence.max(request.after), gone: None }
+        }
         Some(span) => {
             let through = span.last_sequence.unwrap_or(request.head.sequence);
             read_day(session, request, span.day, through, PAGE_BYTES).await?
@@ -74,7 +76,7 @@ pub async fn tail(
     session: &Session,
     request: &PageRequest,
     newest_at: Option<OffsetDateTime>,
-) -> Result<Page, Error> {
+) -> Result<EntryPage, Error> {
     let day = Day::of(request.head.received_at);
     if newest_at.map(Day::of) == Some(day) {
         // Arrival times never decrease within a source, so all new events arrived on this day.
@@ -84,7 +86,7 @@ pub async fn tail(
 }
 
 /// Reads the first events of a ring: the newest ones of the newest day. Also returns the sequence before them.
-pub async fn newest(session: &Session, request: &PageRequest, bytes: i64) -> Result<(i64, Page), Error> {
+pub async fn newest(session: &Session, request: &PageRequest, bytes: i64) -> Result<(i64, EntryPage), Error> {
     let head = request.head;
     let day = Day::of(head.received_at);
     let query = DayQuery { after: head.sequence, rows: FIRST_ROWS, bytes, ..day_query(request, day) };
@@ -92,7 +94,7 @@ pub async fn newest(session: &Session, request: &PageRequest, bytes: i64) -> Res
     let entries: Vec<_> =
         rows.into_iter().map(|stored| Entry::from_row(&PageRow { stored, stale: false })).collect();
     let base = entries.first().map_or(head.sequence, |first| first.sequence - 1);
-    Ok((base, Page { entries, through: head.sequence, gone: None }))
+    Ok((base, EntryPage { entries, through: head.sequence, gone: None }))
 }
 
 /// Reads an event to replay. None if it is no longer stored.
@@ -113,13 +115,13 @@ async fn read_day(
     day: Day,
     end: i64,
     bytes: i64,
-) -> Result<Page, Error> {
+) -> Result<EntryPage, Error> {
     let rows = if request.fresh_from.is_some() { PAGE_ROWS } else { bytes / USUAL_SIZE };
     let query = DayQuery { rows, bytes, ..day_query(request, day) };
     let entries: Vec<_> = store::page(session, &query).await?.iter().map(Entry::from_row).collect();
     // A page with events may have hit a limit; an empty page proves that the day has no more events.
     let through = entries.last().map_or(end.max(request.after), |last| last.sequence);
-    Ok(Page { entries, through, gone: None })
+    Ok(EntryPage { entries, through, gone: None })
 }
 
 fn day_query(request: &PageRequest, day: Day) -> DayQuery<'_> {

@@ -1,6 +1,6 @@
 //! An in-memory buffer of a source's newest events, serialised and limited in bytes.
 
-use super::entry::{Entry, Page};
+use super::entry::{Entry, EntryPage};
 use std::collections::VecDeque;
 use std::sync::Arc;
 
@@ -38,7 +38,7 @@ impl Found {
 
 impl Ring {
     /// Creates a ring with the events of `page`, which start after `base`.
-    pub fn new(limit: usize, base: i64, page: Page) -> Self {
+    pub fn new(limit: usize, base: i64, page: EntryPage) -> Self {
         let mut ring = Self { entries: VecDeque::new(), base, tail: base, weight: 0, limit };
         ring.extend(page);
         ring
@@ -68,7 +68,7 @@ impl Ring {
     }
 
     /// Appends the next events and evicts the oldest ones above the limit. The newest event always stays.
-    pub fn extend(&mut self, page: Page) {
+    pub fn extend(&mut self, page: EntryPage) {
         let known = self.tail;
         for entry in page.entries.into_iter().filter(|entry| entry.sequence > known) {
             self.tail = entry.sequence;
@@ -103,7 +103,7 @@ mod tests {
     use bytes::Bytes;
     use time::OffsetDateTime;
 
-    fn page(sequences: &[i64], through: i64) -> Page {
+    fn page(sequences: &[i64], through: i64) -> EntryPage {
         let entry = |sequence: &i64| {
             Arc::new(Entry {
                 sequence: *sequence,
@@ -115,7 +115,7 @@ mod tests {
                 verdicts: Verdicts::default(),
             })
         };
-        Page { entries: sequences.iter().map(entry).collect(), through, gone: None }
+        EntryPage { entries: sequences.iter().map(entry).collect(), through, gone: None }
     }
 
     fn next(ring: &Ring, cursor: i64) -> Result<i64, String> {

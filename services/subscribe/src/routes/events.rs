@@ -4,6 +4,7 @@ use super::{Service, auth, query_pairs};
 use crate::error::RequestError;
 use crate::frame::{self, Delivery, LONGEST_INLINE_BODY, Time};
 use crate::query::ListQuery;
+use crate::search::search;
 use crate::store::{self, Listed};
 use actix_web::body::SizedStream;
 use actix_web::http::header;
@@ -90,7 +91,7 @@ pub(super) async fn list(
     let query = ListQuery::parse(&query_pairs(&request))?;
     let asked = ListQuery { filter: super::filter(&request)?, ..query.clone() };
     let of = source.clone();
-    let page = service.database.read(async move |session| store::list(&session, &of, &asked).await).await?;
+    let page = service.database.read(async move |session| search(&session, &of, &asked).await).await?;
     let next = page.next_cursor.map(|sequence| query.next(&source, sequence));
     let events = page.events.into_iter().map(Item::from).collect();
     Ok(HttpResponse::Ok().json(List { events, next }))

@@ -1,18 +1,31 @@
 //! Lists stored events. Each statement reads one partition, and a request reads at most thirty.
 
-use super::log::DaySpan;
-use super::search::search;
 use crate::query::{ListQuery, Order};
 use hooks_core::day::Day;
-use hooks_core::db::{FromRow, Session, Sql};
-use hooks_core::sql;
+use hooks_core::db::{FromRow, Session};
+use hooks_core::event_days::DaySpan;
 use time::OffsetDateTime;
 use tokio_postgres::Error;
 
-pub(super) const DAYS_NEWEST: Sql = sql!("days_newest.sql");
-pub(super) const DAYS_OLDEST: Sql = sql!("days_oldest.sql");
-pub(super) const LIST_NEWEST: Sql = sql!("list_newest.sql");
-pub(super) const LIST_OLDEST: Sql = sql!("list_oldest.sql");
+hooks_core::statements! {
+    /// The days from $4 to $5 on which source $1 may have events with a sequence above $2 and below $3. Newest first,
+    /// at most $6 rows.
+    DAYS_NEWEST =
+        "select day, first_sequence, last_sequence
+         from event_days
+         where source = $1 and (last_sequence is null or last_sequence > $2) and first_sequence < $3
+            and day >= $4 and day <= $5
+         order by first_sequence desc limit $6::bigint";
+    /// Like [`DAYS_NEWEST`], but oldest first.
+    DAYS_OLDEST =
+        "select day, first_sequence, last_sequence
+         from event_days
+         where source = $1 and (last_sequence is null or last_sequence > $2) and first_sequence < $3
+            and day >= $4 and day <= $5
+         order by first_sequence limit $6::bigint";
+    LIST_NEWEST = include_str!("list_newest.sql");
+    LIST_OLDEST = include_str!("list_oldest.sql");
+}
 
 /// Days that one request searches. The `next` link continues after them.
 const MAX_DAYS: usize = 30;
@@ -40,16 +53,8 @@ pub struct ListPage {
     pub next_cursor: Option<i64>,
 }
 
-/// Reads the page of events that match the query.
+/// Reads the page of events that match the query, without applying its filter.
 pub async fn list(session: &Session, source: &str, query: &ListQuery) -> Result<ListPage, Error> {
-    match &query.filter {
-        Some(filter) => search(session, source, query, filter).await,
-        None => list_all(session, source, query).await,
-    }
-}
-
-/// The same without its filter.
-pub(super) async fn list_all(session: &Session, source: &str, query: &ListQuery) -> Result<ListPage, Error> {
     let mut days = days(session, source, query).await?;
     let more_days = days.len() > MAX_DAYS;
     days.truncate(MAX_DAYS);

@@ -1,26 +1,24 @@
 //! The `listeners` table, which shows operators the open streams. No logic depends on it.
 
-use hooks_core::db::{Session, Sql};
+use hooks_core::db::Session;
 use time::OffsetDateTime;
 use tokio_postgres::Error;
 use uuid::Uuid;
 
-/// Inserts or updates one row per listener of instance $1. The arrays are $2 id, $3 token, $4 source, $5 connected
-/// since, $6 cursor. Only this instance writes these rows.
-pub(super) const UPSERT_LISTENERS: Sql = Sql::new(
-    "upsert_listeners",
-    "insert into listeners (id, instance, token_id, source, since, cursor, seen_at)
-     select id, $1, token_id, source, since, cursor, now()
-       from unnest($2::uuid[], $3::uuid[], $4::text[], $5::timestamptz[], $6::bigint[])
-            as listening(id, token_id, source, since, cursor)
-     on conflict (id) do update set cursor = excluded.cursor, seen_at = excluded.seen_at",
-);
-/// Deletes the rows of instance $1 except those with an id in $2 (uuid[]).
-pub(super) const DELETE_LISTENERS: Sql = Sql::new(
-    "delete_listeners",
-    "delete from listeners
-      where instance = $1 and not (id = any($2))",
-);
+hooks_core::statements! {
+    /// Inserts or updates one row per listener of instance $1. The arrays are $2 id, $3 token, $4 source, $5 connected
+    /// since, $6 cursor. Only this instance writes these rows.
+    UPSERT_LISTENERS =
+        "insert into listeners (id, instance, token_id, source, since, cursor, seen_at)
+         select id, $1, token_id, source, since, cursor, now()
+           from unnest($2::uuid[], $3::uuid[], $4::text[], $5::timestamptz[], $6::bigint[])
+                as listening(id, token_id, source, since, cursor)
+         on conflict (id) do update set cursor = excluded.cursor, seen_at = excluded.seen_at";
+    /// Deletes the rows of instance $1 except those with an id in $2 (uuid[]).
+    DELETE_LISTENERS =
+        "delete from listeners
+         where instance = $1 and not (id = any($2))";
+}
 
 /// A listener of this process.
 #[derive(Debug, Clone)]

@@ -1,27 +1,36 @@
 //! Reads the log. Every statement on `events` limits the arrival time to one day; without that limit PostgreSQL plans
 //! and locks all partitions.
 
-use crate::frame::Stored;
 use hooks_core::day::Day;
-use hooks_core::db::{FromRow, Session, Sql};
+use hooks_core::db::{FromRow, Session};
 use hooks_core::event::Event;
-use hooks_core::sql;
 use time::OffsetDateTime;
 use tokio_postgres::{Error, Row};
 
-pub(super) const HEADS: Sql = sql!("heads.sql");
-pub(super) const DAY_AFTER: Sql = sql!("day_after.sql");
-pub(super) const DAY_OF: Sql = sql!("day_of.sql");
-pub(super) const PAGE: Sql = sql!("page.sql");
-pub(super) const NEWEST: Sql = sql!("newest.sql");
-pub(super) const EVENT: Sql = sql!("event.sql");
-/// The body of the event with sequence $2 of source $1, which arrived in [$3, $4).
-pub(super) const BODY: Sql = Sql::new(
-    "body",
-    "select body
-       from events
-      where source = $1 and sequence = $2 and received_at >= $3 and received_at < $4",
-);
+hooks_core::statements! {
+    /// The newest sequence of each source in $1 (text[]), its arrival time, and whether this server is a standby: a
+    /// pinned connection to a demoted primary keeps working otherwise. Reads at most one row per source by primary key;
+    /// no locks.
+    HEADS =
+        "select source, last_sequence, last_received_at, pg_is_in_recovery() as standby
+         from source_heads
+         where source = any($1)";
+    PAGE = include_str!("page.sql");
+    NEWEST = include_str!("newest.sql");
+    /// The event with sequence $2 of source $1, which arrived in [$3, $4). Omits a body above $5 bytes.
+    EVENT =
+        "select source, sequence, received_at, event_id, delivery_id, event_type, provider_timestamp, method, target,
+                headers, exact, remote_addr,
+                case when octet_length(body) > $5::bigint then ''::bytea else body end as body, body_sha256,
+                octet_length(body)::bigint as body_bytes
+         from events
+         where source = $1 and sequence = $2 and received_at >= $3 and received_at < $4";
+    /// The body of the event with sequence $2 of source $1, which arrived in [$3, $4).
+    BODY =
+        "select body
+         from events
+         where source = $1 and sequence = $2 and received_at >= $3 and received_at < $4";
+}
 
 /// The newest sequence of a source and its arrival time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -35,14 +44,6 @@ impl Head {
     pub const NONE: Head = Head { sequence: 0, received_at: OffsetDateTime::UNIX_EPOCH };
 }
 
-/// The sequences of a source on one day. `last_sequence` is None for the newest day.
-#[derive(Debug, Clone, Copy, FromRow)]
-pub struct DaySpan {
-    pub day: Day,
-    pub first_sequence: i64,
-    pub last_sequence: Option<i64>,
-}
-
 /// The heads of those sources that have events, each with whether the server is a standby.
 pub async fn heads(session: &Session, sources: &[String]) -> Result<Vec<(String, Head, bool)>, Error> {
     let rows = session.rows(HEADS, &[&sources]).await?;
@@ -52,17 +53,6 @@ pub async fn heads(session: &Session, sources: &[String]) -> Result<Vec<(String,
         Ok((row.try_get("source")?, head, row.try_get("standby")?))
     };
     rows.iter().map(read).collect()
-}
-
-/// The day of the first event after `after`, or None if nothing after it is stored.
-pub async fn day_after(session: &Session, source: &str, after: i64) -> Result<Option<DaySpan>, Error> {
-    session.find(DAY_AFTER, &[&source, &after]).await
-}
-
-/// The day of a sequence, if it was ever assigned.
-pub async fn day_of(session: &Session, source: &str, sequence: i64) -> Result<Option<Day>, Error> {
-    let row = session.row(DAY_OF, &[&source, &sequence]).await?;
-    row.map(|row| row.try_get("day")).transpose()
 }
 
 /// Which events of one day to read.
@@ -78,6 +68,14 @@ pub struct DayQuery<'a> {
     pub fresh_from: Option<OffsetDateTime>,
     /// Longer bodies are not read.
     pub longest_body: i64,
+}
+
+/// An event from the log and the length of its body. The event's body is empty if it is longer than the
+/// reader asked for.
+#[derive(Debug, Clone)]
+pub struct Stored {
+    pub event: Event,
+    pub body_bytes: i64,
 }
 
 /// An event of a page. A stale one has neither headers nor body.

@@ -5,12 +5,12 @@ mod listeners;
 mod log;
 mod push;
 mod replays;
-mod search;
 mod tokens;
 
+pub use hooks_core::event_days::{day_after, day_of};
 pub use list::{ListPage, Listed, list};
 pub use listeners::{ListenerRow, delete_listeners, upsert_listeners};
-pub use log::{DayQuery, Head, PageRow, body, day_after, day_of, event, heads, newest, page};
+pub use log::{DayQuery, Head, PageRow, Stored, body, event, heads, newest, page};
 pub use push::{PushState, push_state};
 pub use replays::{ReplayRow, replay_head, replays};
 pub use tokens::{Token, find_token, note_token_use, valid_tokens};
@@ -28,27 +28,19 @@ use tokio_util::task::AbortOnDropHandle;
 const WORK_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// Every statement. A test prepares them all on the migrated database.
-pub const STATEMENTS: &[Sql] = &[
-    list::DAYS_NEWEST,
-    list::DAYS_OLDEST,
-    list::LIST_NEWEST,
-    list::LIST_OLDEST,
-    listeners::DELETE_LISTENERS,
-    listeners::UPSERT_LISTENERS,
-    log::BODY,
-    log::DAY_AFTER,
-    log::DAY_OF,
-    log::EVENT,
-    log::HEADS,
-    log::NEWEST,
-    log::PAGE,
-    push::PUSH_STATE,
-    replays::REPLAYS,
-    replays::REPLAY_HEAD,
-    tokens::FIND_TOKEN,
-    tokens::NOTE_TOKEN_USE,
-    tokens::VALID_TOKENS,
-];
+pub fn statements() -> Vec<Sql> {
+    [
+        list::STATEMENTS,
+        listeners::STATEMENTS,
+        log::STATEMENTS,
+        push::STATEMENTS,
+        replays::STATEMENTS,
+        tokens::STATEMENTS,
+        hooks_core::duplicates::STATEMENTS,
+        hooks_core::event_days::STATEMENTS,
+    ]
+    .concat()
+}
 
 /// The primary's pool and the standby, together with the runtime that owns their connections. Statements run there and
 /// not on the runtimes of the HTTP workers, which end before the pools do.

@@ -1,11 +1,12 @@
 //! The push deliveries of an event. This service only reads them.
 
-use hooks_core::db::{FromRow, Session, Sql};
-use hooks_core::sql;
+use hooks_core::db::{FromRow, Session};
 use time::OffsetDateTime;
 use tokio_postgres::Error;
 
-pub(super) const PUSH_STATE: Sql = sql!("push_state.sql");
+hooks_core::statements! {
+    PUSH_STATE = include_str!("push_state.sql");
+}
 
 /// The delivery of an event to one push subscription.
 #[derive(Debug, FromRow)]

@@ -1,21 +1,21 @@
 //! Replay requests: an operator asks to send an event again to all current listeners.
 
-use hooks_core::db::{FromRow, Session, Sql};
+use hooks_core::db::{FromRow, Session};
 use time::OffsetDateTime;
 use tokio_postgres::Error;
 
-/// The number of the newest replay request.
-pub(super) const REPLAY_HEAD: Sql = Sql::new("replay_head", "select last_number from replay_head");
-/// The next 100 replay requests after number $1, in order. Numbers are assigned under the lock of the head row, so a
-/// lower number never appears after a higher one was read.
-pub(super) const REPLAYS: Sql = Sql::new(
-    "replays",
-    "select number, source, sequence, received_at
-       from replay_requests
-      where number > $1
-      order by number
-      limit 100",
-);
+hooks_core::statements! {
+    /// The number of the newest replay request.
+    REPLAY_HEAD = "select last_number from replay_head";
+    /// The next 100 replay requests after number $1, in order. Numbers are assigned under the lock of the head row, so a
+    /// lower number never appears after a higher one was read.
+    REPLAYS =
+        "select number, source, sequence, received_at
+         from replay_requests
+         where number > $1
+         order by number
+         limit 100";
+}
 
 /// A replay request.
 #[derive(Debug, Clone, FromRow)]

@@ -1,26 +1,23 @@
 //! Bearer tokens. The database stores only their hashes.
 
-use hooks_core::db::{Session, Sql};
-use hooks_core::sql;
+use hooks_core::db::Session;
 use hooks_core::token::TokenKind;
 use tokio_postgres::Error;
 use uuid::Uuid;
 
-/// The token with hash $1, unless it is revoked or expired. `noted`: its last use was written within the last minute.
-pub(super) const FIND_TOKEN: Sql = Sql::new(
-    "find_token",
-    "select id, kind, scopes, coalesce(last_used_at > now() - interval '1 minute', false) as noted
-       from tokens
-      where secret_hash = $1 and revoked_at is null and (expires_at is null or expires_at > now())",
-);
-/// Those of the tokens $1 (uuid[]) that are neither revoked nor expired.
-pub(super) const VALID_TOKENS: Sql = Sql::new(
-    "valid_tokens",
-    "select id
-       from tokens
-      where id = any($1) and revoked_at is null and (expires_at is null or expires_at > now())",
-);
-pub(super) const NOTE_TOKEN_USE: Sql = sql!("note_token_use.sql");
+hooks_core::statements! {
+    /// The token with hash $1, unless it is revoked or expired. `noted`: its last use was written within the last minute.
+    FIND_TOKEN =
+        "select id, kind, scopes, coalesce(last_used_at > now() - interval '1 minute', false) as noted
+         from tokens
+         where secret_hash = $1 and revoked_at is null and (expires_at is null or expires_at > now())";
+    /// Those of the tokens $1 (uuid[]) that are neither revoked nor expired.
+    VALID_TOKENS =
+        "select id
+         from tokens
+         where id = any($1) and revoked_at is null and (expires_at is null or expires_at > now())";
+    NOTE_TOKEN_USE = include_str!("note_token_use.sql");
+}
 
 /// A token that is neither revoked nor expired.
 #[derive(Debug, Clone)]

@@ -46,7 +46,8 @@ async fn only_listener_tokens_scoped_to_the_source_are_accepted() {
         let bearer = format!("Bearer {}", token.unwrap_or_default());
         let headers: &[_] = if token.is_some() { &[("Authorization", &*bearer)] } else { &[] };
         let stream =
-            hooks_testkit::sse::Stream::connect(relay.running.address, "/subscribe/render", headers).await;
+            hooks_testkit::sse::Stream::connect(relay.running.skeleton.address, "/subscribe/render", headers)
+                .await;
         match (stream, rejected) {
             (Ok(_), None) => {}
             (Err(answer), Some(rejected)) => {
@@ -120,12 +121,12 @@ async fn other_methods_get_405_even_without_a_token() {
     let relay = Relay::start().await;
     for method in ["POST", "PUT", "DELETE", "OPTIONS", "PATCH"] {
         for path in ["/subscribe/render", "/subscribe/nowhere", "/subscribe/render/events/1/body"] {
-            let answer = exchange(relay.running.address, &request(method, path, &[], b"")).await;
+            let answer = exchange(relay.running.skeleton.address, &request(method, path, &[], b"")).await;
             assert_eq!((answer.status, answer.text().as_str()), (405, "method not allowed\n"), "{method}");
             assert_eq!(answer.header("allow"), Some("GET"));
         }
     }
-    let mut connection = RawConnection::connect(relay.running.address).await;
+    let mut connection = RawConnection::connect(relay.running.skeleton.address).await;
     connection.send(&request("HEAD", "/subscribe/render", &[], b"")).await.expect("send");
     let answer = connection.recv_within(PATIENCE, Body::None).await.expect("an answer");
     assert_eq!((answer.status, answer.header("allow")), (405, Some("GET")));
@@ -138,11 +139,11 @@ async fn other_methods_get_405_even_without_a_token() {
 async fn request_id_is_echoed_or_generated() {
     let relay = Relay::start().await;
     let get = request("GET", "/subscribe/nowhere", &[("X-Request-Id", "mine-1")], b"");
-    assert_eq!(exchange(relay.running.address, &get).await.header("x-request-id"), Some("mine-1"));
+    assert_eq!(exchange(relay.running.skeleton.address, &get).await.header("x-request-id"), Some("mine-1"));
     let made = relay.get("/healthz").await;
     assert!(made.header("x-request-id").is_some_and(|id| id.starts_with("req_") && id.len() == 30));
     let get = request("GET", "/healthz", &[("X-Request-Id", "two words")], b"");
-    let made = exchange(relay.running.address, &get).await;
+    let made = exchange(relay.running.skeleton.address, &get).await;
     assert!(made.header("x-request-id").is_some_and(|id| id.starts_with("req_")), "{made:?}");
     let stream = relay.listen("/subscribe/render").await;
     assert!(stream.head().header("x-request-id").is_some());
@@ -154,8 +155,12 @@ async fn system_source_can_be_streamed() {
     let token = mint(&relay.db, "listener", &["hooks.system"]).await;
     let bearer = format!("Bearer {token}");
     let headers = [("Authorization", &*bearer)];
-    let stream =
-        hooks_testkit::sse::Stream::connect(relay.running.address, "/subscribe/hooks.system", &headers).await;
+    let stream = hooks_testkit::sse::Stream::connect(
+        relay.running.skeleton.address,
+        "/subscribe/hooks.system",
+        &headers,
+    )
+    .await;
     let mut stream = stream.expect("a stream");
     let event = NewEvent { source: "hooks.system", ..NewEvent::fresh() };
     relay.writer.append(&event).await;

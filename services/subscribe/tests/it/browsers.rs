@@ -26,7 +26,7 @@ async fn preflight(relay: &Relay, origin: &str, headers: &str) -> RawResponse {
         ("Access-Control-Request-Method", "GET"),
         ("Access-Control-Request-Headers", headers),
     ];
-    exchange(relay.running.address, &request("OPTIONS", "/subscribe/render", &asked, b"")).await
+    exchange(relay.running.skeleton.address, &request("OPTIONS", "/subscribe/render", &asked, b"")).await
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -53,7 +53,7 @@ async fn page_of_an_allowed_origin_can_read_streams_and_errors() {
         ("/subscribe/render/events", 401),
     ] {
         let get = request("GET", path, &[("Origin", PAGE)], b"");
-        let answer = exchange(relay.running.address, &get).await;
+        let answer = exchange(relay.running.skeleton.address, &get).await;
         assert_eq!(
             (answer.status, answer.header("access-control-allow-origin")),
             (status, Some(PAGE)),

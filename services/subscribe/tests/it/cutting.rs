@@ -18,7 +18,7 @@ async fn shutdown_cuts_every_stream_within_a_second() {
         sequences(&mut stream, 1).await;
         streams.push(stream);
     }
-    let (address, running) = (relay.running.address, relay.running);
+    let (address, running) = (relay.running.skeleton.address, relay.running);
     let began = Instant::now();
     let stopping = tokio::spawn(running.stop());
     for stream in &mut streams {
@@ -41,7 +41,7 @@ async fn revoked_or_expired_token_cuts_its_streams() {
     let mut other = relay.listen("/subscribe/render").await;
     for change in ["revoked_at = now()", "expires_at = now()"] {
         let token = mint(&relay.db, "listener", &["render"]).await;
-        let mut stream = Stream::open(relay.running.address, "/subscribe/render", &token).await;
+        let mut stream = Stream::open(relay.running.skeleton.address, "/subscribe/render", &token).await;
         change_token(&relay, &token, change).await;
         let began = Instant::now();
         // An expiry sends no notification.

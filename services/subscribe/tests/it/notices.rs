@@ -4,7 +4,7 @@ use crate::support::{NewEvent, PATIENCE, Relay, listen_with, now, sequences};
 use hooks_core::Secret;
 use hooks_core::config::{self, Service};
 use hooks_core::db::Target;
-use hooks_maintenance::{Outcome, Settings};
+use hooks_maintenance::{RunResult, Settings};
 use hooks_testkit::sse::{Item, Stream};
 use hooks_testkit::until;
 use std::path::Path;
@@ -120,7 +120,7 @@ async fn prune(relay: &Relay) {
     let settings = Settings::from(&config.expect("a good file"));
     until(PATIENCE, "the old day to be dropped", async || {
         match hooks_maintenance::run_once(&session, &settings).await {
-            Ok(Outcome::Done(report)) if report.partitions_postponed.is_empty() => Ok(()),
+            Ok(RunResult::Done(report)) if report.partitions_postponed.is_empty() => Ok(()),
             other => Err(other),
         }
     })

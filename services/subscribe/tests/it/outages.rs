@@ -2,7 +2,7 @@
 //! exactly once and in order.
 
 use crate::support::{NewEvent, PATIENCE, QUICK, Relay, Setup, Writer, configured, mint, sequences};
-use hooks_core::service::Places;
+use hooks_core::service::Addresses;
 use hooks_core::service::Running as _;
 use hooks_subscribe::app::{Seams, build};
 use hooks_testkit::db::TestDb;
@@ -186,10 +186,10 @@ async fn service_starts_without_database_and_recovers() {
     let writer = Writer::new(&db).await;
     writer.append_quietly(&NewEvent::fresh()).await;
     let config = configured(&["render"], QUICK, &proxy.url(&url));
-    let running = build(config, &Places::free(), Seams::default()).await.expect("build");
+    let running = build(config, &Addresses::free(), Seams::default()).await.expect("build");
     let relay = Relay { db, running, token, writer };
 
-    let (status, text) = readyz(relay.running.admin_address).await;
+    let (status, text) = readyz(relay.running.skeleton.admin_address).await;
     assert_eq!(status, 503, "{text}");
     assert_eq!(relay.get("/healthz").await.status, 200);
     let answer = relay.get("/subscribe/render").await;
@@ -198,14 +198,14 @@ async fn service_starts_without_database_and_recovers() {
     assert!(answer.header("retry-after").is_some());
     assert_eq!(relay.get("/subscribe/nowhere").await.status, 404);
     until(PATIENCE, "a reason in /readyz", async || {
-        let (status, text) = readyz(relay.running.admin_address).await;
+        let (status, text) = readyz(relay.running.skeleton.admin_address).await;
         if status == 503 && text.contains("database: cannot connect") { Ok(()) } else { Err(text) }
     })
     .await;
 
     proxy.pass().await;
     until(PATIENCE, "readiness", async || {
-        let seen = readyz(relay.running.admin_address).await;
+        let seen = readyz(relay.running.skeleton.admin_address).await;
         if seen == (200, "ready\n".to_owned()) { Ok(()) } else { Err(seen) }
     })
     .await;
@@ -230,7 +230,7 @@ async fn stream_requested_during_an_outage_starts_afterwards() {
     relay.writer.append_quietly(&NewEvent::fresh()).await;
     proxy.refuse().await;
     proxy.cut().await;
-    let (address, token) = (relay.running.address, relay.token.clone());
+    let (address, token) = (relay.running.skeleton.address, relay.token.clone());
     let good = tokio::spawn(async move { connect(address, &token).await });
     let unknown = tokio::spawn(async move { connect(address, "hk_stranger").await });
     relay.wait_metric("hooks_subscribe_held_streams", |held| held == 2.0).await;
@@ -255,11 +255,12 @@ async fn stream_held_too_long_is_cut_instead_of_getting_503() {
     let relay = Setup { seams, ..Setup::default() }.start_via(db, &proxy.url(&url)).await;
     proxy.refuse().await;
     proxy.cut().await;
-    let mut stream = connect(relay.running.address, &relay.token).await.expect("the head of a stream");
+    let mut stream =
+        connect(relay.running.skeleton.address, &relay.token).await.expect("the head of a stream");
     assert_eq!(stream.to_end(PATIENCE).await.1, End::Cut);
     // A request without a token is rejected without the database.
     let headers = [("Accept", "text/event-stream")];
-    let rejected = Stream::connect(relay.running.address, "/subscribe/render", &headers).await;
+    let rejected = Stream::connect(relay.running.skeleton.address, "/subscribe/render", &headers).await;
     assert_eq!(rejected.expect_err("rejected").status, 401);
 }
 
@@ -296,7 +297,7 @@ async fn hanging_database_connections_are_replaced() {
     silent.blackhole().await;
     relay.writer.append(&NewEvent::fresh()).await;
     until(PATIENCE, "readiness to go", async || {
-        let (status, text) = readyz(relay.running.admin_address).await;
+        let (status, text) = readyz(relay.running.skeleton.admin_address).await;
         if status == 503 { Ok(()) } else { Err(text) }
     })
     .await;
@@ -312,9 +313,9 @@ async fn readyz_reports_a_missing_schema() {
     let cluster = Cluster::shared().await;
     let db = TestDb::empty_on(&cluster).await;
     let config = configured(&["render"], QUICK, &db.url());
-    let running = build(config, &Places::free(), Seams::default()).await.expect("build");
+    let running = build(config, &Addresses::free(), Seams::default()).await.expect("build");
     until(PATIENCE, "the missing schema in /readyz", async || {
-        let (status, text) = readyz(running.admin_address).await;
+        let (status, text) = readyz(running.skeleton.admin_address).await;
         if status == 503 && text.contains("hooksctl migrate") { Ok(()) } else { Err(text) }
     })
     .await;

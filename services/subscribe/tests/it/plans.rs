@@ -1,9 +1,9 @@
 //! Checks the statements on the migrated schema: the service's own role can prepare each of them, and with four hundred
 //! partitions none plans more than two.
 
+use hooks_core::Secret;
 use hooks_core::db::{SessionOptions, Target, connect};
-use hooks_core::{Secret, sql};
-use hooks_subscribe::store::STATEMENTS;
+use hooks_subscribe::store::statements;
 use hooks_testkit::db::TestDb;
 
 async fn session(db: &TestDb) -> hooks_core::db::Session {
@@ -15,21 +15,23 @@ async fn session(db: &TestDb) -> hooks_core::db::Session {
 async fn every_statement_can_be_prepared() {
     let db = TestDb::create().await;
     let session = session(&db).await;
-    for statement in STATEMENTS {
-        let prepared = session.statement(*statement).await;
+    for statement in statements() {
+        let prepared = session.statement(statement).await;
         assert!(prepared.is_ok(), "{}: {}", statement.name, prepared.expect_err("an error"));
     }
     let files = std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/src/store")).expect("the folder");
     let sources = files.flatten().filter(|file| file.path().extension().is_some_and(|end| end == "rs"));
     let text: String =
         sources.map(|file| std::fs::read_to_string(file.path()).expect("a source file")).collect();
-    let sql = text.matches(": Sql = ").count();
-    assert_eq!(sql, STATEMENTS.len(), "a statement is not listed");
+    let mut modules: Vec<_> = statements().iter().map(|sql| sql.name.split("::").next()).collect();
+    modules.dedup();
+    let shared = 2;
+    assert_eq!(text.matches("statements! {").count() + shared, modules.len(), "a module is not listed");
 }
 
 /// The number of partitions in the plan of a statement.
 async fn partitions(session: &hooks_core::db::Session, name: &str, values: &str) -> usize {
-    let statement = STATEMENTS.iter().find(|sql| sql.name == name).expect("a known statement");
+    let statement = statements().into_iter().find(|sql| sql.name == name).expect("a known statement");
     let prepare = format!("prepare looked_at as {}", statement.text);
     session.batch_execute(&prepare).await.expect("prepare");
     let explain = format!("explain (costs off) execute looked_at({values})");
@@ -54,14 +56,14 @@ async fn no_statement_plans_more_than_two_of_four_hundred_partitions() {
     let session = session(&db).await;
     let day = "timestamptz '2025-06-01 00:00Z', timestamptz '2025-06-02 00:00Z'";
     let cases = [
-        ("page", format!("'render', 5, {day}, 1000, 749999, null, 100000")),
-        ("page", format!("'render', 5, {day}, 1000, 749999, timestamptz '2025-06-01 12:00Z', 100000")),
-        ("newest", format!("'render', 5, {day}, 1000, 749999, 100000")),
-        ("event", format!("'render', 5, {day}, 749999")),
-        ("body", format!("'render', 5, {day}")),
-        ("list_newest", format!("'render', 0, 9, {day}, 50, null, null, null")),
-        ("list_newest", format!("'render', 0, 9, {day}, 50, 'msg_1', null, null")),
-        ("list_oldest", format!("'render', 0, 9, {day}, 50, null, 'ping', null")),
+        ("log::PAGE", format!("'render', 5, {day}, 1000, 749999, null, 100000")),
+        ("log::PAGE", format!("'render', 5, {day}, 1000, 749999, timestamptz '2025-06-01 12:00Z', 100000")),
+        ("log::NEWEST", format!("'render', 5, {day}, 1000, 749999, 100000")),
+        ("log::EVENT", format!("'render', 5, {day}, 749999")),
+        ("log::BODY", format!("'render', 5, {day}")),
+        ("list::LIST_NEWEST", format!("'render', 0, 9, {day}, 50, null, null, null")),
+        ("list::LIST_NEWEST", format!("'render', 0, 9, {day}, 50, 'msg_1', null, null")),
+        ("list::LIST_OLDEST", format!("'render', 0, 9, {day}, 50, null, 'ping', null")),
     ];
     for (name, values) in cases {
         let scans = partitions(&session, name, &values).await;
@@ -82,8 +84,8 @@ async fn delivery_id_filter_uses_the_index() {
     .await;
     db.execute("analyze events", &[]).await;
     let session = session(&db).await;
-    let look = sql!("../../src/store/list_newest.sql");
-    session.batch_execute(&format!("prepare look as {}", look.text)).await.expect("prepare");
+    let look = include_str!("../../src/store/list_newest.sql");
+    session.batch_execute(&format!("prepare look as {look}")).await.expect("prepare");
     let today = time::OffsetDateTime::now_utc().date();
     let explain = format!(
         "explain (costs off) execute look('render', 0, 9000, '{today} 00:00Z', '{today} 23:59Z', 50, 'msg_1', null, null)"

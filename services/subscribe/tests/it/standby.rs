@@ -66,7 +66,7 @@ impl Stage {
     async fn until_unused(&self, reason: &str) {
         let reason = format!("read_database_url: not used: {reason}");
         until(PATIENCE, &reason, async || {
-            let answer = http::get(self.relay.running.admin_address, "/readyz", &[]).await;
+            let answer = http::get(self.relay.running.skeleton.admin_address, "/readyz", &[]).await;
             if answer.status == 200 && answer.text().contains(&reason) { Ok(()) } else { Err(answer.text()) }
         })
         .await;

@@ -5,13 +5,13 @@ use super::session::{SessionOptions, configured, with_connect_limit};
 use super::url::Target;
 use super::{CHANNEL, StoreError};
 use futures_util::future::poll_fn;
-use std::collections::VecDeque;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use tokio::sync::mpsc;
 use tokio::time::timeout;
 use tokio_postgres::AsyncMessage;
+use tokio_util::task::AbortOnDropHandle;
 
 /// The content of a notification.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -118,38 +118,29 @@ async fn run(
             }
         }
     });
-    let _stop = StopOnDrop(driver);
+    let _stop = AbortOnDropHandle::new(driver);
     timeout(CHECK_LIMIT, client.batch_execute(&format!("listen {CHANNEL}"))).await??;
     state.0.store(true, Ordering::Relaxed);
     pause.reset();
     // Notifications from before LISTEN are lost. Reading everything finds their events.
-    let mut backlog = VecDeque::from([Hint::Everything]);
+    let mut next = Some(Hint::Everything);
     let mut check = tokio::time::interval_at(tokio::time::Instant::now() + CHECK_EVERY, CHECK_EVERY);
     loop {
-        while let Some(hint) = backlog.pop_front() {
-            if let Err(mpsc::error::TrySendError::Full(_)) = sender.try_send(hint) {
-                // The receiver is behind. One hint to read everything replaces all others.
-                let _ = sender.send(Hint::Everything).await;
-                backlog.clear();
-            }
+        if let Some(hint) = next.take()
+            && let Err(mpsc::error::TrySendError::Full(_)) = sender.try_send(hint)
+        {
+            // The receiver is behind. One hint to read everything replaces all others.
+            let _ = sender.send(Hint::Everything).await;
         }
         tokio::select! {
             payload = incoming.recv() => match payload {
-                Some(payload) => backlog.extend(Hint::parse(&payload)),
+                Some(payload) => next = Hint::parse(&payload),
                 None => return Err(StoreError::Unusable("the server closed the connection".to_owned())),
             },
             _ = check.tick() => {
                 timeout(CHECK_LIMIT, client.simple_query("select 1")).await??;
             }
         }
-    }
-}
-
-struct StopOnDrop(tokio::task::JoinHandle<()>);
-
-impl Drop for StopOnDrop {
-    fn drop(&mut self) {
-        self.0.abort();
     }
 }
 

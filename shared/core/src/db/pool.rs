@@ -17,15 +17,10 @@ pub type PooledSession = bb8::PooledConnection<'static, Manager>;
 const CHECK_LIMIT: Duration = Duration::from_secs(2);
 
 /// Opens and checks the pool's sessions.
+#[derive(Debug)]
 pub struct Manager {
     target: Target,
     options: SessionOptions,
-}
-
-impl std::fmt::Debug for Manager {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Manager").field("options", &self.options).finish_non_exhaustive()
-    }
 }
 
 impl bb8::ManageConnection for Manager {

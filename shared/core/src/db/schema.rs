@@ -1,6 +1,6 @@
 //! Checks whether the database schema fits this build. Only `hooksctl migrate` changes the schema.
 
-use super::session::{Session, Sql};
+use super::session::Session;
 
 /// The newest migration that this build knows.
 pub const SCHEMA_VERSION: i32 = 12;
@@ -43,12 +43,10 @@ impl SchemaState {
     }
 }
 
-const EXISTS: Sql =
-    Sql { name: "schema_exists", text: "select to_regclass('public.schema_versions') is not null as exists" };
-const VERSION: Sql = Sql {
-    name: "schema_version",
-    text: "select version, oldest_build from public.schema_versions order by version desc limit 1",
-};
+crate::statements! {
+    EXISTS = "select to_regclass('public.schema_versions') is not null as exists";
+    VERSION = "select version, oldest_build from public.schema_versions order by version desc limit 1";
+}
 
 /// Checks whether the schema fits this build.
 pub async fn check_schema(session: &Session) -> Result<SchemaState, tokio_postgres::Error> {

@@ -1,6 +1,7 @@
 //! A database connection with its prepared statements.
 
 use super::FromRow;
+use super::sql::Sql;
 use super::url::Target;
 use crate::ExposeSecret as _;
 use crate::day::Day;
@@ -12,32 +13,6 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use tokio_postgres::types::ToSql;
 use tokio_postgres::{Client, Error, Row, Statement};
-
-/// A statement, and its name for messages.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub struct Sql {
-    pub name: &'static str,
-    pub text: &'static str,
-}
-
-impl Sql {
-    /// A short statement, defined next to the code that runs it.
-    pub const fn new(name: &'static str, text: &'static str) -> Self {
-        Self { name, text }
-    }
-
-    /// Derives the name from a path: `store/append.sql` becomes `append`.
-    pub const fn named(path: &'static str, text: &'static str) -> Self {
-        let bytes = path.as_bytes();
-        let mut start = bytes.len();
-        while start > 0 && bytes[start - 1] != b'/' {
-            start -= 1;
-        }
-        let (_, file) = path.split_at(start);
-        let (name, _) = file.split_at(file.len() - ".sql".len());
-        Self { name, text }
-    }
-}
 
 /// The time limits and settings of a session.
 #[derive(Debug, Clone, Copy)]
@@ -270,15 +245,4 @@ pub async fn connect(target: &Target, options: &SessionOptions) -> Result<Sessio
         }
     });
     prepare_session(client, options).await
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn statement_has_the_name_of_its_file() {
-        assert_eq!(Sql::named("store/append.sql", "").name, "append");
-        assert_eq!(Sql::named("x.sql", "").name, "x");
-    }
 }

@@ -3,7 +3,7 @@
 //! primary.
 
 use super::watch::unreachable;
-use super::{FromRow, Pool, PooledSession, SessionOptions, Sql, StoreError, Target, pool};
+use super::{FromRow, Pool, PooledSession, SessionOptions, StoreError, Target, pool};
 use crate::admin::{Metrics, Readiness};
 use crate::shutdown::Shutdown;
 use prometheus_client::metrics::gauge::Gauge;
@@ -22,18 +22,17 @@ const SESSION_WAIT: Duration = Duration::from_millis(500);
 /// The time limit for choosing a server. Without it, a standby that does not answer would block reads.
 const CHOICE_LIMIT: Duration = Duration::from_secs(2);
 
-/// How far the primary has written its WAL, and on which timeline.
-const WRITTEN: Sql =
-    Sql::new("wal_written", "select pg_current_wal_flush_lsn() as position, current_timeline() as timeline");
-/// Whether this server is a standby, has replayed the WAL up to $1, and has the log of timeline $2. A standby that does
-/// not follow a new primary can have events that were lost in the failover. Its log never gets the new timeline, which
-/// ingest writes before the first event.
-const REPLAYED: Sql = Sql::new(
-    "wal_replayed",
-    "select pg_is_in_recovery() as standby,
-            coalesce(pg_last_wal_replay_lsn() >= $1, false) as caught_up,
-            coalesce((select timeline = $2 from log_state), false) as same_log",
-);
+crate::statements! {
+    /// How far the primary has written its WAL, and on which timeline.
+    WRITTEN = "select pg_current_wal_flush_lsn() as position, current_timeline() as timeline";
+    /// Whether this server is a standby, has replayed the WAL up to $1, and has the log of timeline $2. A standby that does
+    /// not follow a new primary can have events that were lost in the failover. Its log never gets the new timeline, which
+    /// ingest writes before the first event.
+    REPLAYED =
+        "select pg_is_in_recovery() as standby,
+         coalesce(pg_last_wal_replay_lsn() >= $1, false) as caught_up,
+         coalesce((select timeline = $2 from log_state), false) as same_log";
+}
 
 #[derive(Debug, FromRow)]
 struct Written {
@@ -60,7 +59,7 @@ pub struct Standby {
 }
 
 impl Standby {
-    /// Opens no connection yet. Use [`Target::parse_standby`] for the target.
+    /// Opens no connection yet. Use [`Target::standby`] for the target.
     pub fn new(target: &Target, options: SessionOptions, sessions: u32, primary: Pool) -> Self {
         let in_use = Gauge::default();
         in_use.set(1);

@@ -25,7 +25,7 @@ pub fn config(trust: Trust, root_cert: Option<PathBuf>) -> Result<rustls::Client
         .with_safe_default_protocol_versions()
         .map_err(|error| format!("cannot set up TLS: {error}"))?;
     let verifier: Arc<dyn ServerCertVerifier> = match trust {
-        // As with libpq's `require`, anybody may answer.
+        // Like libpq's `require`, this does not authenticate the server.
         Trust::Anything => Arc::new(Lenient { ordinary: None, provider }),
         Trust::Chain => {
             let ordinary = Some((web_pki(root_cert, &provider)?, Box::new(has_other_name) as Accepts));

@@ -2,6 +2,7 @@
 //! them and rejects the others.
 
 use super::tls::{self, Trust};
+use crate::config::{Config, Listen};
 use crate::{ExposeSecret as _, Invalid, Secret};
 use std::path::{Path, PathBuf};
 use std::str::FromStr;
@@ -52,9 +53,25 @@ impl Target {
         Ok(Self { config, tls, password_file })
     }
 
+    /// Parses `database_url`.
+    pub fn primary(config: &Config) -> Result<Self, Invalid> {
+        Ok(Self::parse(&config.database_url).map_err(|error| format!("database_url: {error}"))?)
+    }
+
+    /// The database for LISTEN. None if `listen_database_url` is `off`.
+    pub fn for_listening(config: &Config) -> Result<Option<Self>, Invalid> {
+        match &config.listen {
+            Listen::Same => Self::primary(config).map(Some),
+            Listen::Url(url) => {
+                Ok(Some(Self::parse(url).map_err(|error| format!("listen_database_url: {error}"))?))
+            }
+            Listen::Off => Ok(None),
+        }
+    }
+
     /// Parses `read_database_url`, if it is set. Connects only to a server that is read-only.
-    pub fn parse_standby(text: Option<&Secret>) -> Result<Option<Self>, Invalid> {
-        let Some(text) = text else { return Ok(None) };
+    pub fn standby(config: &Config) -> Result<Option<Self>, Invalid> {
+        let Some(text) = &config.read_database_url else { return Ok(None) };
         let mut target = Self::parse(text).map_err(|error| format!("read_database_url: {error}"))?;
         target.config.target_session_attrs(TargetSessionAttrs::ReadOnly);
         Ok(Some(target))

@@ -19,7 +19,7 @@ const CHECK_LIMIT: Duration = Duration::from_secs(10);
 pub fn watch_database(pool: Pool, readiness: Readiness, shutdown: Shutdown) -> tokio::task::JoinHandle<()> {
     tokio::spawn(async move {
         loop {
-            let good = timeout(CHECK_LIMIT, look(&pool, &readiness)).await.unwrap_or_else(|_| {
+            let good = timeout(CHECK_LIMIT, check(&pool, &readiness)).await.unwrap_or_else(|_| {
                 readiness.fail(DATABASE, "the server did not respond to a query in time");
                 false
             });
@@ -33,7 +33,7 @@ pub fn watch_database(pool: Pool, readiness: Readiness, shutdown: Shutdown) -> t
 }
 
 /// Checks the database once. Returns true if both conditions hold.
-pub async fn look(pool: &Pool, readiness: &Readiness) -> bool {
+async fn check(pool: &Pool, readiness: &Readiness) -> bool {
     let session = match pool.get().await {
         Ok(session) => session,
         Err(error) => {

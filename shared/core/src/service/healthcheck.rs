@@ -1,6 +1,6 @@
 //! The client for `--healthcheck`. With it, container images need no other program for health checks.
 
-use super::Refused;
+use super::refused::Refused;
 use std::io::{Read, Write};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, TcpStream, ToSocketAddrs};
 use std::time::Duration;

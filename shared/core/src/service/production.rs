@@ -1,7 +1,7 @@
 //! Prevents production systems from running with the default secrets of `docker-compose.yml` and `.env.example`, which
 //! are public. With `HOOKS_ENVIRONMENT=production`, no program starts with such a secret.
 
-use super::Refused;
+use super::refused::Refused;
 
 pub const VARIABLE: &str = "HOOKS_ENVIRONMENT";
 

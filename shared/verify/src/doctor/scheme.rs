@@ -29,7 +29,7 @@ const VALUES: [(&str, &str, &str); 10] = [
     ("format", "sha1={sig}", "The signature header begins with `sha1=`"),
 ];
 
-/// Keys that a scheme may do without.
+/// Optional keys of a scheme.
 const OPTIONAL: [(&str, &str); 2] = [
     ("require", "The signature is right, but another value that the scheme requires is missing or wrong."),
     ("prefix", "The token is right, but the prefix before it, such as `Bearer `, is missing."),

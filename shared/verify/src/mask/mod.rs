@@ -3,14 +3,14 @@
 mod body;
 
 use super::credentials::{
-    is_telling, is_telling_header, is_telling_parameter, sources as credential_sources,
+    is_sensitive_header, is_sensitive_parameter, is_telling, sources as credential_sources,
 };
-use super::filter::replace;
 use super::json;
 use super::presets::presets;
 use super::recorded::Parts;
 use super::settings::Settings;
 use super::source::{Pointer, Source};
+use super::transform::replace;
 use crate::ExposeSecret as _;
 use crate::Secret;
 use memchr::memmem;
@@ -35,12 +35,12 @@ pub fn credentials(request: &mut Parts, settings: &Settings, others: &[Secret], 
     sources.extend(PRESET_CREDENTIALS.iter().cloned());
     for (name, value) in &mut request.headers {
         let name = String::from_utf8_lossy(name);
-        if is_telling_header(&name) || sources.iter().any(|source| is_header(source, &name)) {
+        if is_sensitive_header(&name) || sources.iter().any(|source| is_header(source, &name)) {
             *value = MASK.to_vec();
         }
     }
     request.target = masked_target(&request.target, |name| {
-        is_telling_parameter(name) || sources.contains(&Source::Query(name.to_owned()))
+        is_sensitive_parameter(name) || sources.contains(&Source::Query(name.to_owned()))
     });
     // Do not search JSON for form fields by name. If a text contains `&token=`, the rest of the body would count as its
     // value.
@@ -70,7 +70,7 @@ pub fn credentials(request: &mut Parts, settings: &Settings, others: &[Secret], 
 
 /// Path and query for people, without the values of parameters whose name suggests a credential.
 pub fn target(target: &[u8]) -> String {
-    masked_target(&String::from_utf8_lossy(target), is_telling_parameter)
+    masked_target(&String::from_utf8_lossy(target), is_sensitive_parameter)
 }
 
 fn masked_target(target: &str, hides: impl Fn(&str) -> bool) -> String {

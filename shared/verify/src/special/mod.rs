@@ -13,7 +13,7 @@ pub(super) use ip::network;
 
 use super::certificate::Certificate;
 use super::check::{Check, Context};
-use super::store::{KeyStore, Wanted};
+use super::key_store::{KeyStore, Wanted};
 use super::verdict::{Reason, Refusal};
 use std::sync::Arc;
 

@@ -4,8 +4,8 @@
 use super::super::certificate::{Issuer, RsaHash};
 use super::super::check::{Check, Context, Cover};
 use super::super::encoding::Encoding;
+use super::super::key_store::Wanted;
 use super::super::request::View;
-use super::super::store::Wanted;
 use super::super::timestamp::Unit;
 use super::super::verdict::Refusal;
 use crate::ExposeSecret as _;

@@ -3,8 +3,8 @@
 use super::super::certificate::{Certificate, Issuer, RsaHash};
 use super::super::check::{Check, Context, Cover};
 use super::super::encoding::Encoding;
+use super::super::key_store::Wanted;
 use super::super::request::View;
-use super::super::store::Wanted;
 use super::super::timestamp::Unit;
 use super::super::verdict::{ChallengeAnswer, Refusal, Verdict};
 use crate::ExposeSecret as _;

@@ -1,4 +1,4 @@
-//! Compares the answers, time limits and ids of each preset with `tests/vectors/presets.json`. That file was written
+//! Compares the answers, time limits and ids of each preset with `tests/vectors/preset_answers.json`. That file was written
 //! from the providers' documentation, not from the presets.
 
 use crate::Secret;
@@ -38,8 +38,9 @@ struct Read {
     event_type: Option<String>,
 }
 
-static EXPECTED: LazyLock<Expected> =
-    LazyLock::new(|| serde_json::from_str(include_str!("../../../../tests/vectors/presets.json")).unwrap());
+static EXPECTED: LazyLock<Expected> = LazyLock::new(|| {
+    serde_json::from_str(include_str!("../../../../tests/vectors/preset_answers.json")).unwrap()
+});
 
 impl Read {
     fn parts(&self) -> Parts {

@@ -2,11 +2,12 @@
 
 use super::act::{Action, act_on_each, received_before};
 use crate::commands::confirm::confirm;
-use crate::commands::{NotFound, Usage, push};
+use crate::commands::{NotFound, Usage};
 use crate::moment::parse_moment;
 use crate::options::Global;
 use crate::output::fields::{number, text};
 use crate::output::{counted, done, line, note};
+use crate::server::subscriptions;
 use crate::server::{Endpoint, Pages};
 use anyhow::Result;
 use serde_json::json;
@@ -52,7 +53,7 @@ pub async fn run(global: &Global, args: Args) -> Result<()> {
                 .to_owned(),
         )
     })?;
-    let id = push::id_of(&inspector, called).await?;
+    let id = subscriptions::id_of(&inspector, called).await?;
     let to = received_before(args.to.as_deref())?;
     let count = pending(&inspector, &id, args.from.as_deref(), to.as_deref()).await?;
     let said = counted(count as i64, "pending delivery", "pending deliveries");

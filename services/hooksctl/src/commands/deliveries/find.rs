@@ -1,10 +1,11 @@
 //! Finds deliveries by the name of their event or by their id.
 
-use crate::commands::{NotFound, Usage, push};
+use crate::commands::{NotFound, Usage};
 use crate::event_name::EventName;
 use crate::output::fields::{number, text};
 use crate::output::{printable, quoted, with_commands};
 use crate::server::Endpoint;
+use crate::server::subscriptions;
 use anyhow::Result;
 use serde_json::Value;
 
@@ -37,7 +38,7 @@ pub async fn find(inspector: &Endpoint, name: &str, subscription: Option<&str>) 
 
 /// Explains why an event has no delivery. Subscriptions that have not reached it yet send it later.
 async fn missing(inspector: &Endpoint, event: &EventName, wanted: Option<&str>) -> Result<NotFound> {
-    let subscriptions = push::all(inspector, Some(&event.source)).await?;
+    let subscriptions = subscriptions::all(inspector, Some(&event.source)).await?;
     let is_wanted = |one: &&Value| wanted.is_none_or(|name| one["name"] == name || one["id"] == name);
     let mut ahead = subscriptions.iter().filter(|one| number(one, "cursor") < event.sequence);
     if let Some(one) = ahead.find(is_wanted) {

@@ -3,12 +3,12 @@
 use super::find::event_of;
 use super::words;
 use crate::commands::delivery::last_problem;
-use crate::commands::push;
 use crate::commands::window::Window;
 use crate::options::Global;
 use crate::output::fields::{List, moment, number, text, time};
 use crate::output::{Colour, Column, Paint, Table, note, with_commands};
 use crate::server::Pages;
+use crate::server::subscriptions;
 use anyhow::Result;
 use serde_json::Value;
 
@@ -46,7 +46,7 @@ pub struct Args {
 pub async fn run(global: &Global, args: Args) -> Result<()> {
     let inspector = global.inspector()?;
     let subscription = match &args.subscription {
-        Some(called) => Some(push::id_of(&inspector, called).await?),
+        Some(called) => Some(subscriptions::id_of(&inspector, called).await?),
         None => None,
     };
     let mut url = inspector.url(&["api", "deliveries"]);

@@ -2,13 +2,14 @@
 
 use super::act::{Action, act_on_each, received_before};
 use crate::commands::confirm::confirm;
-use crate::commands::{NotFound, Usage, exit_code, push};
+use crate::commands::{NotFound, Usage, exit_code};
 use crate::interrupt::unless_interrupted;
 use crate::moment::parse_moment;
 use crate::options::Global;
 use crate::output::fields::{number, time};
 use crate::output::{Screen, counted, done, line, note};
 use crate::server::Endpoint;
+use crate::server::subscriptions;
 use anyhow::Result;
 use serde_json::{Value, json};
 use std::time::Duration;
@@ -87,7 +88,7 @@ pub async fn run(global: &Global, args: Args) -> Result<()> {
 
 async fn filter(inspector: &Endpoint, args: &Args) -> Result<Value> {
     let subscription = match &args.subscription {
-        Some(called) => Some(push::id_of(inspector, called).await?),
+        Some(called) => Some(subscriptions::id_of(inspector, called).await?),
         None => None,
     };
     let to = received_before(args.to.as_deref())?;

@@ -2,13 +2,13 @@
 
 use super::find::{event_of, find, route, show};
 use super::{list, words};
-use crate::commands::push;
 use crate::options::Global;
 use crate::output::fields::{facts, number, text, time};
 use crate::output::{
     Column, Paint, Table, cut_line, duration, excerpt, line, printable, prose, quoted, step,
 };
 use crate::server::Endpoint;
+use crate::server::subscriptions;
 use anyhow::Result;
 use serde_json::Value;
 
@@ -157,7 +157,7 @@ fn print_attempts(one: &Value, attempts: &[Value]) -> Result<()> {
 
 async fn records_responses(inspector: &Endpoint, one: &Value) -> Result<bool> {
     let id = text(one, "subscription_id").unwrap_or_default();
-    let subscription = push::get(inspector, &id).await?;
+    let subscription = subscriptions::get(inspector, &id).await?;
     Ok(number(&subscription, "record_response") > 0)
 }
 

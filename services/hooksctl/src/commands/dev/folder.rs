@@ -105,8 +105,8 @@ fn lock(folder: &Path) -> Result<File> {
 
 #[cfg(test)]
 mod tests {
-    use super::super::TURN;
     use super::*;
+    use crate::process::TURN;
     use std::os::unix::fs::MetadataExt;
 
     #[test]

@@ -10,14 +10,11 @@ mod logs;
 mod orphans;
 mod ports;
 mod postgres;
-mod process;
 mod run;
 mod secrets;
 mod service;
 mod services;
 mod welcome;
-
-pub use process::command_of;
 
 use crate::interrupt::{Interrupted, Interrupts};
 use anyhow::{Context, Result};
@@ -92,8 +89,3 @@ pub async fn run(args: Args) -> Result<()> {
 fn absolute(path: PathBuf) -> Result<PathBuf> {
     std::path::absolute(&path).with_context(|| format!("{} is not a path", path.display()))
 }
-
-/// A new process shares this one's open files until its program starts. Tests that start programs could therefore keep
-/// the locks, ports and files of other tests busy. These tests run one at a time.
-#[cfg(test)]
-static TURN: tokio::sync::Mutex<()> = tokio::sync::Mutex::const_new(());

@@ -2,7 +2,7 @@
 
 use super::console::Console;
 use super::folder::Folder;
-use super::process::{Identity, signal};
+use crate::process::{Identity, signal};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;

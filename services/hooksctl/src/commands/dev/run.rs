@@ -8,7 +8,7 @@ use super::orphans::{self, Register};
 use super::postgres::{Cluster, Consent};
 use super::secrets::{self, Passwords, SUPERUSER, Tokens};
 use super::services::{self, Common, Services};
-use super::welcome::{Places, Welcome};
+use super::welcome::{Urls, Welcome};
 use super::{database, ports, welcome};
 use crate::dev_folder::{URLS, sign_in_link};
 use crate::server::{Endpoint, Role};
@@ -130,7 +130,7 @@ impl Dev {
         let Some(services) = &self.services else { return Ok(()) };
         self.console.say("waiting for the services");
         let late = services.until_ready(READY_LIMIT).await;
-        let places = Places::of(services, self.cluster.as_ref().map(Cluster::port));
+        let places = Urls::of(services, self.cluster.as_ref().map(Cluster::port));
         let postgresql = database::major_version(admin_url).await?;
         // Connected before anybody knows the addresses, so that the first event appears, too.
         let feed = self.open_feed(&places.inspector, tokens).await;

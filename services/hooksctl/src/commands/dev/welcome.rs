@@ -12,7 +12,7 @@ use std::time::Duration;
 
 /// The addresses of everything that runs.
 #[derive(Debug)]
-pub struct Places {
+pub struct Urls {
     pub ingest: String,
     subscribe: String,
     pub inspector: String,
@@ -21,7 +21,7 @@ pub struct Places {
     database: Option<u16>,
 }
 
-impl Places {
+impl Urls {
     pub fn of(services: &Services, database: Option<u16>) -> Self {
         let url = |name: &str| match services.announced(name) {
             Some(announced) => format!("http://localhost:{}", announced.address.port()),
@@ -50,7 +50,7 @@ impl Places {
 /// What [`show`] prints.
 #[derive(Debug)]
 pub struct Welcome<'a> {
-    pub places: &'a Places,
+    pub places: &'a Urls,
     pub file: &'a ConfigFile,
     /// How long the start took, and the services that are not ready.
     pub took: Duration,
@@ -70,7 +70,7 @@ pub fn show(console: Console, welcome: &Welcome<'_>) {
         false => console.paint(Colour::Warning, "!") + " Started, but not everything is ready after",
     };
     let versions = format!("hooks {}, PostgreSQL {postgresql}", env!("CARGO_PKG_VERSION"));
-    console.bare(&beside(
+    console.bare(&with_remark(
         &format!("{ready} {:.1} s", took.as_secs_f64()),
         &console.paint(Colour::Faint, &versions),
     ));
@@ -80,7 +80,7 @@ pub fn show(console: Console, welcome: &Welcome<'_>) {
     console.bare("");
     let row = |label: &str, value: &str, hint: &str| {
         let label = console.paint(Colour::Faint, &format!("{label:<9}"));
-        console.bare(&beside(&format!("  {label}  {value}"), &console.paint(Colour::Faint, hint)));
+        console.bare(&with_remark(&format!("  {label}  {value}"), &console.paint(Colour::Faint, hint)));
     };
     let (source, address) = file.source_to_try(&places.ingest);
     row(
@@ -108,7 +108,7 @@ pub fn show(console: Console, welcome: &Welcome<'_>) {
 }
 
 /// Puts a remark at the right edge of the terminal, or below the text if there is no room.
-fn beside(text: &str, remark: &str) -> String {
+fn with_remark(text: &str, remark: &str) -> String {
     let width = if stdout_is_terminal() { usize::from(Term::stdout().size().1).min(100) } else { 100 };
     let used = measure_text_width(text) + measure_text_width(remark);
     match measure_text_width(remark) {

@@ -22,8 +22,8 @@ use crate::target::{Client, Target, Trust};
 use anyhow::Result;
 use hooks_core::Invalid;
 use hooks_core::config::parse_duration;
-use hooks_core::push::settings::Start;
 use hooks_filter::Filter;
+use hooks_push::settings::Start;
 use std::path::PathBuf;
 use std::time::Duration;
 

@@ -10,7 +10,7 @@ use crate::output::Screen;
 use crate::server::{Endpoint, Role};
 use crate::target::{Client, Target, Trust};
 use hooks_core::Secret;
-use hooks_core::push::settings::Start;
+use hooks_push::settings::Start;
 use hooks_testkit::receiver::Receiver;
 use hooks_testkit::{port, until};
 use std::time::Duration;

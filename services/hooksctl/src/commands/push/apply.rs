@@ -1,17 +1,17 @@
 //! `hooksctl push apply`: brings the subscriptions in line with `hooks.yaml`.
 
+use super::change;
 use super::plan::{Step, plan};
-use super::{change, find};
 use crate::commands::{AlreadyReported, Failed, confirm::confirm};
 use crate::options::Global;
 use crate::output::{Colour, Paint, counted, cut_line, done, line, note, printable};
 use crate::server::Endpoint;
-use crate::signing;
+use crate::server::subscriptions;
 use anyhow::Result;
 use hooks_core::config::{self, Service};
-use hooks_core::push::FieldFault;
-use hooks_core::push::declared;
-use hooks_core::push::settings::NewSubscription;
+use hooks_push::FieldFault;
+use hooks_push::declared;
+use hooks_push::settings::NewSubscription;
 use serde_json::{Map, Value, json};
 use std::path::PathBuf;
 
@@ -41,12 +41,12 @@ pub struct Args {
 
 pub async fn run(global: &Global, args: Args) -> Result<()> {
     let config = config::load(&args.file, Service::Reader).map_err(|error| Failed(error.to_string()))?;
-    let declared = declared::read(&config, signing::CHECKS).map_err(|faults| {
+    let declared = declared::read(&config).map_err(|faults| {
         let lines: Vec<String> = faults.iter().map(FieldFault::to_string).collect();
         Failed(format!("{}:\n  {}", args.file.display(), lines.join("\n  ")))
     })?;
     let inspector = global.inspector()?;
-    let plan = plan(&declared, &find::all(&inspector, None).await?);
+    let plan = plan(&declared, &subscriptions::all(&inspector, None).await?);
     for step in &plan {
         show(global, step, args.prune)?;
     }
@@ -115,7 +115,7 @@ async fn take(global: &Global, inspector: &Endpoint, step: &Step) -> Result<()> 
     match step {
         Step::Create { subscription } => create(global, inspector, subscription).await,
         Step::Update { id, name, patch } => {
-            let (url, patch) = (find::url(inspector, id, &[]), Value::Object(patch.clone()));
+            let (url, patch) = (subscriptions::url(inspector, id, &[]), Value::Object(patch.clone()));
             inspector.patch_json(url, &patch, &format!("push subscription {id}")).await?;
             done(&format!("changed {}", printable(name)));
             Ok(())
@@ -129,7 +129,7 @@ async fn take(global: &Global, inspector: &Endpoint, step: &Step) -> Result<()> 
 }
 
 async fn delete(inspector: &Endpoint, id: &str) -> Result<()> {
-    inspector.delete(find::url(inspector, id, &[]), &format!("push subscription {id}")).await?;
+    inspector.delete(subscriptions::url(inspector, id, &[]), &format!("push subscription {id}")).await?;
     done(&format!("deleted {id}"));
     Ok(())
 }

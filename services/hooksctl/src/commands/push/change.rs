@@ -1,8 +1,7 @@
 //! Creates, changes and deletes subscriptions.
 
-use super::find::about;
 use super::settings::Settings;
-use super::{find, show};
+use super::show;
 use crate::commands::Usage;
 use crate::commands::confirm::confirm;
 use crate::commands::deliveries::report_outcome;
@@ -10,10 +9,11 @@ use crate::options::Global;
 use crate::output::fields::text;
 use crate::output::{counted, done, line, note, printable, quoted, stdout_is_terminal, step};
 use crate::server::Endpoint;
+use crate::server::subscriptions::{self, about};
 use crate::target::spelled_out;
 use anyhow::{Context, Result};
 use hooks_core::config::parse_duration;
-use hooks_core::push::settings::Start;
+use hooks_push::settings::Start;
 use serde_json::{Map, Value, json};
 use std::path::PathBuf;
 use std::time::Duration;
@@ -147,7 +147,7 @@ pub async fn update(global: &Global, args: UpdateArgs) -> Result<()> {
         return Err(Usage("nothing to change: give at least one option; see --help".to_owned()).into());
     }
     let (inspector, id) = named(global, &args.subscription).await?;
-    let url = find::url(&inspector, &id, &[]);
+    let url = subscriptions::url(&inspector, &id, &[]);
     let changed = inspector.patch_json(url, &Value::Object(patch), &about(&id)).await?;
     show::print(global, &inspector, &changed).await
 }
@@ -207,7 +207,7 @@ pub async fn rotate(global: &Global, args: RotateArgs) -> Result<()> {
     let overlap = if args.now { Duration::ZERO } else { args.overlap };
     let (inspector, id) = named(global, &args.subscription).await?;
     let body = json!({"secret": secret, "overlap_seconds": overlap.as_secs()});
-    let url = find::url(&inspector, &id, &["rotate-secret"]);
+    let url = subscriptions::url(&inspector, &id, &["rotate-secret"]);
     let rotated = inspector.post_json(url, &body, &about(&id)).await?;
     let Some(secret) = rotated.get("signing_secret").and_then(Value::as_str) else {
         return Err(inspector.unexpected_response());
@@ -237,7 +237,7 @@ pub struct TestArgs {
 
 pub async fn test(global: &Global, args: TestArgs) -> Result<()> {
     let (inspector, id) = named(global, &args.subscription).await?;
-    let url = find::url(&inspector, &id, &["test"]);
+    let url = subscriptions::url(&inspector, &id, &["test"]);
     let delivery = inspector.post_for_location(url, &json!({}), &about(&id)).await?;
     if global.json {
         return line(&json!({"delivery": delivery}).to_string());
@@ -264,25 +264,25 @@ pub struct RemoveArgs {
 
 pub async fn remove(global: &Global, args: RemoveArgs) -> Result<()> {
     let (inspector, id) = named(global, &args.subscription).await?;
-    let one = find::get(&inspector, &id).await?;
+    let one = subscriptions::get(&inspector, &id).await?;
     let shown = |name: &str| text(&one, name).unwrap_or_default();
     let pending = crate::output::fields::number(&one, "queue_depth");
     let pending = counted(pending, "pending delivery", "pending deliveries");
     note(&format!("{} to {} has {pending}", shown("name"), shown("url")));
     confirm(args.yes, "Delete it and cancel them?")?;
-    inspector.delete(find::url(&inspector, &id, &[]), &about(&id)).await?;
+    inspector.delete(subscriptions::url(&inspector, &id, &[]), &about(&id)).await?;
     report(global, &id, "deleted", &args.subscription)
 }
 
 async fn named(global: &Global, called: &str) -> Result<(Endpoint, String)> {
     let inspector = global.inspector()?;
-    let id = find::id_of(&inspector, called).await?;
+    let id = subscriptions::id_of(&inspector, called).await?;
     Ok((inspector, id))
 }
 
 async fn act(global: &Global, called: &str, action: &str, body: &Value, word: &str) -> Result<()> {
     let (inspector, id) = named(global, called).await?;
-    inspector.post_json(find::url(&inspector, &id, &[action]), body, &about(&id)).await?;
+    inspector.post_json(subscriptions::url(&inspector, &id, &[action]), body, &about(&id)).await?;
     report(global, &id, word, called)
 }
 

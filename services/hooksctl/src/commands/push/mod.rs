@@ -2,12 +2,9 @@
 
 mod apply;
 mod change;
-mod find;
 mod plan;
 mod settings;
 mod show;
-
-pub use find::{all, get, id_of};
 
 use crate::options::Global;
 use anyhow::Result;

@@ -1,4 +1,4 @@
-//! What can be set on a subscription, as options and as JSON of the API.
+//! The settings of a subscription as options, and their conversion to the API's JSON.
 
 use anyhow::Result;
 use hooks_core::config::{Fault, RetrySchedule};

@@ -1,10 +1,10 @@
 //! `hooksctl push list` and `hooksctl push show`.
 
-use super::find;
 use crate::options::Global;
 use crate::output::fields::{List, facts, number, text, time};
 use crate::output::{Colour, Column, Mark, Paint, is_unicode, line, note, printable, prose, with_commands};
 use crate::server::Endpoint;
+use crate::server::subscriptions;
 use anyhow::Result;
 use serde_json::Value;
 
@@ -40,7 +40,7 @@ pub struct ShowArgs {
 }
 
 pub async fn list(global: &Global, args: ListArgs) -> Result<()> {
-    let all = find::all(&global.inspector()?, args.source.as_deref()).await?;
+    let all = subscriptions::all(&global.inspector()?, args.source.as_deref()).await?;
     if all.is_empty() && !global.json {
         let what = "No push subscriptions. Send every event of a source to a URL, with retries:";
         note(&with_commands(what, &[("", "hooksctl push add SOURCE URL")]));
@@ -113,8 +113,8 @@ fn status(one: &Value) -> String {
 
 pub async fn show(global: &Global, args: ShowArgs) -> Result<()> {
     let inspector = global.inspector()?;
-    let id = find::id_of(&inspector, &args.subscription).await?;
-    print(global, &inspector, &find::get(&inspector, &id).await?).await
+    let id = subscriptions::id_of(&inspector, &args.subscription).await?;
+    print(global, &inspector, &subscriptions::get(&inspector, &id).await?).await
 }
 
 /// The inspector's notes on how requests are signed.
@@ -130,7 +130,9 @@ pub async fn print(global: &Global, inspector: &Endpoint, one: &Value) -> Result
     }
     let shown = |name: &str| text(one, name).unwrap_or_default();
     let (id, name) = (shown("id"), Paint::stdout().paint(Colour::Strong, &shown("name")));
-    let standing = inspector.get_json(find::url(inspector, &id, &["standing"]), &find::about(&id)).await?;
+    let standing = inspector
+        .get_json(subscriptions::url(inspector, &id, &["standing"]), &subscriptions::about(&id))
+        .await?;
     line(&format!("{name}    {}", status(one)))?;
     prose(&text(&standing, "why").unwrap_or_default())?;
     line("")?;

@@ -32,7 +32,7 @@ pub async fn run(global: &Global, args: &Args, to: &str, which: Which) -> Result
     let (is_complete, on_terminal) = (replay.not_accepted.is_empty(), replay.report.is_on_terminal());
     replay.summary(source, &which);
     match done {
-        // The line of the attempt says it.
+        // The attempt's own line has reported the error.
         Err(error) if on_terminal && error.is::<Unreachable>() => Err(Reported(exit_code(&error)).into()),
         Ok(()) if !is_complete => Err(AlreadyReported.into()),
         done => done,
@@ -83,7 +83,7 @@ impl Replay {
             let began = Instant::now();
             let attempt = self.courier.attempt(message, &body, true, number).await?;
             let next = match self.rule.next(&attempt, first.elapsed()) {
-                // Do not wait for an unreachable target: whoever runs this command is there to see the error.
+                // Do not wait for an unreachable target: the user is waiting for the result.
                 Next::Wait => Next::Stop,
                 next => next,
             };

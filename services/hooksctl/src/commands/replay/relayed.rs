@@ -1,12 +1,13 @@
-//! Has the relay send events again, to push subscriptions or listeners.
+//! Asks the relay to send events again, to push subscriptions or listeners.
 
 use super::{Args, Which, matching};
-use crate::commands::{NotFound, Refused, Usage, push};
+use crate::commands::{NotFound, Refused, Usage};
 use crate::interrupt::unless_interrupted;
 use crate::options::Global;
 use crate::output::fields::text;
 use crate::output::{Screen, done, line, note, printable, quoted, stdout_is_terminal, step, with_commands};
 use crate::ranges::Ranges;
+use crate::server::subscriptions;
 use crate::server::{Endpoint, EventPage, Pages};
 use anyhow::Result;
 use hooks_filter::Filter;
@@ -24,7 +25,7 @@ pub async fn run(global: &Global, args: &Args, which: Which) -> Result<()> {
         names => {
             let mut ids = Vec::new();
             for name in names {
-                ids.push(Value::from(push::id_of(&inspector, name).await?));
+                ids.push(Value::from(subscriptions::id_of(&inspector, name).await?));
             }
             ids.into()
         }
@@ -55,7 +56,7 @@ pub async fn run(global: &Global, args: &Args, which: Which) -> Result<()> {
     }
     if !args.subscription.is_empty() {
         report_deliveries(args, &sent);
-        for one in push::all(&inspector, Some(source)).await? {
+        for one in subscriptions::all(&inspector, Some(source)).await? {
             let (name, id) = (text(&one, "name").unwrap_or_default(), text(&one, "id").unwrap_or_default());
             let is_held = text(&one, "state").is_some_and(|state| state != "active");
             if is_held && args.subscription.iter().any(|called| *called == name || *called == id) {

@@ -8,7 +8,7 @@ use anyhow::Result;
 use hooks_core::ExposeSecret as _;
 use hooks_core::captured;
 use hooks_core::db::{Session, SessionOptions};
-use hooks_core::sealed::Place;
+use hooks_core::sealed::Location;
 use serde_json::json;
 use time::OffsetDateTime;
 
@@ -45,7 +45,7 @@ pub async fn show(global: &Global, SourceArg { source }: &SourceArg) -> Result<(
     if let Some(shown) = row.get::<_, Option<OffsetDateTime>>("shown_at") {
         return Err(shown_before(source, Some(shown)).into());
     }
-    let secret = keyring.open(row.get("sealed"), Place::captured(source)).map_err(|error| {
+    let secret = keyring.open(row.get("sealed"), Location::captured(source)).map_err(|error| {
         Failed(format!(
             "the secret of {source} cannot be opened: {error}; ingest's keys must be in HOOKS_SECRET_KEYS"
         ))

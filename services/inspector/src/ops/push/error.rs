@@ -1,7 +1,7 @@
 //! Errors of operators' actions.
 
 use crate::store::StoreError;
-use hooks_core::push::FieldFault;
+use hooks_push::FieldFault;
 
 /// Why an operator's action failed. It changed nothing.
 #[derive(Debug, thiserror::Error)]

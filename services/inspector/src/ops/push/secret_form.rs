@@ -2,8 +2,8 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use hooks_core::push::FieldFault;
 use hooks_core::{ExposeSecret as _, Secret};
+use hooks_push::FieldFault;
 use hooks_verify::Signer;
 use rand::RngCore;
 use serde_json::Value;

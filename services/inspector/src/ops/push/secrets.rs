@@ -9,8 +9,8 @@ use super::work::{audit, lock};
 use hooks_core::ExposeSecret as _;
 use hooks_core::Secret;
 use hooks_core::db::{Session, notify_once, transaction};
-use hooks_core::push::FieldFault;
-use hooks_core::sealed::{Keyring, Place};
+use hooks_core::sealed::{Keyring, Location};
+use hooks_push::FieldFault;
 use hooks_verify::carries_several;
 use serde_json::{Value, json};
 use std::time::Duration;
@@ -34,12 +34,12 @@ pub async fn rotate_secret(
         let row = session.row(SECRETS, &[&Some(id)]).await?;
         let row = row.ok_or_else(|| OperatorError::NoSubscription(id.to_owned()))?;
         let secret = fit_secret(row.get("signing"), secret.unwrap_or_else(mint_secret))?;
-        let present = desk.keyring.open(row.get("secret"), Place { row: id, column: "secret" })?;
-        let sealed = desk.keyring.seal(&secret, Place { row: id, column: "secret" });
+        let present = desk.keyring.open(row.get("secret"), Location { row: id, column: "secret" })?;
+        let sealed = desk.keyring.seal(&secret, Location { row: id, column: "secret" });
         // A second rotation within the overlap replaces the current secret. The receiver still has the previous one, so
         // keep that.
         let keeps_previous: bool = row.get("previous_holds");
-        let place = Place { row: id, column: "previous_secret" };
+        let place = Location { row: id, column: "previous_secret" };
         let previous = (!keeps_previous).then(|| desk.keyring.seal(&present, place));
         session.run(ROTATE_SECRET, &[&id, &sealed, &previous, &overlap.as_secs_f64()]).await?;
         let details = json!({"overlap_seconds": overlap.as_secs()});
@@ -79,7 +79,7 @@ pub async fn signs_with_text(
         return Ok(false);
     }
     let Some(row) = session.row(SECRETS, &[&Some(&one.id)]).await? else { return Ok(false) };
-    let place = Place { row: &one.id, column: "secret" };
+    let place = Location { row: &one.id, column: "secret" };
     let Ok(secret) = keyring.open(row.get("secret"), place) else { return Ok(false) };
     Ok(standard_secret(&secret).is_none_or(|decoded| decoded.expose_secret() != secret.expose_secret()))
 }

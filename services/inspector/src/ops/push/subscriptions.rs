@@ -6,11 +6,11 @@ use super::statements::*;
 use super::work::{audit, lock};
 use hooks_core::db::{FromRow, Session, notify_once, transaction};
 use hooks_core::ids;
-use hooks_core::push::FieldFault;
-use hooks_core::push::destination::{Policy, Resolver};
-use hooks_core::push::settings::{Checks, NewSubscription, Settings, Start, check_destination};
-use hooks_core::sealed::{Keyring, Place};
+use hooks_core::sealed::{Keyring, Location};
 use hooks_core::{ExposeSecret as _, Secret};
+use hooks_push::FieldFault;
+use hooks_push::destination::{Policy, Resolver};
+use hooks_push::settings::{NewSubscription, Settings, Start, check_destination};
 use serde::Serialize;
 use serde_json::{Map, Value, json};
 use std::sync::Arc;
@@ -88,9 +88,6 @@ pub struct Subscription {
     pub failing_since: Option<OffsetDateTime>,
 }
 
-const CHECKS: Checks =
-    Checks { signs: |name| hooks_verify::preset(name).is_some(), filter: hooks_filter::check };
-
 fn or_invalid(faults: Vec<FieldFault>) -> Result<(), OperatorError> {
     if faults.is_empty() { Ok(()) } else { Err(OperatorError::Invalid { faults }) }
 }
@@ -103,13 +100,13 @@ pub struct Created {
 }
 
 pub async fn create(session: &Session, desk: &Desk, new: &NewSubscription) -> Result<Created, OperatorError> {
-    let mut faults = new.faults(CHECKS);
+    let mut faults = new.faults();
     faults.extend(check_destination(&new.settings.url, &desk.policy, &desk.resolver).await.err());
     or_invalid(faults)?;
     let Settings { name, url, signing, .. } = &new.settings;
     let secret = fit_secret(signing, new.secret.clone().map_or_else(mint_secret, Secret::from))?;
     let id = ids::subscription_id(OffsetDateTime::now_utc());
-    let sealed = desk.keyring.seal(&secret, Place { row: &id, column: "secret" });
+    let sealed = desk.keyring.seal(&secret, Location { row: &id, column: "secret" });
     let start = match new.start {
         Start::Latest => None,
         Start::After(sequence) => Some(sequence),
@@ -174,7 +171,7 @@ pub async fn update(
     };
     // Check the destination before taking the lock, because resolving its name may take seconds.
     let wanted = changed(&show(session, id).await?)?;
-    let mut faults = wanted.faults(CHECKS);
+    let mut faults = wanted.faults();
     if changes.contains_key("url") {
         faults.extend(check_destination(&wanted.url, &desk.policy, &desk.resolver).await.err());
     }
@@ -203,7 +200,7 @@ async fn check_present_secret(
     signing: &str,
 ) -> Result<(), OperatorError> {
     let Some(row) = session.row(SECRETS, &[&Some(id)]).await? else { return Ok(()) };
-    let secret = desk.keyring.open(row.get("secret"), Place { row: id, column: "secret" })?;
+    let secret = desk.keyring.open(row.get("secret"), Location { row: id, column: "secret" })?;
     let why = match fit_secret(signing, secret.clone()) {
         Ok(fitting) if fitting.expose_secret() == secret.expose_secret() => return Ok(()),
         Ok(_) => "it does not start with whsec_".to_owned(),
@@ -218,15 +215,15 @@ async fn check_present_secret(
 /// Removes credentials for the audit log. The query of a URL may be a credential of the receiver, so only scheme, host
 /// and path are kept.
 fn without_credentials(changes: &Map<String, Value>) -> Value {
-    let mut told = changes.clone();
-    if let Some(url) = told.get_mut("url")
+    let mut logged = changes.clone();
+    if let Some(url) = logged.get_mut("url")
         && let Some(mut parsed) = url.as_str().and_then(|url| url::Url::parse(url).ok())
     {
         parsed.set_query(None);
         parsed.set_fragment(None);
         *url = parsed.to_string().into();
     }
-    Value::Object(told)
+    Value::Object(logged)
 }
 
 /// Pauses a subscription: no new requests start, running ones finish, and the backlog is kept.

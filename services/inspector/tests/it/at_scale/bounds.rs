@@ -12,37 +12,37 @@ const MAX_PER_REQUEST: i64 = 50_000;
 /// delivery history.
 const MORE: &[(&str, i64)] = &[
     // Sources times rows per page, plus a binary search in each source.
-    ("events_list", 7_000),
+    ("events::LIST", 7_000),
     // Sources times 200 candidates.
-    ("events_search", 16_000),
+    ("events::SEARCH", 16_000),
     // Events per page times subscriptions of their source, and the last attempt of one of them.
-    ("events_push", 6_000),
+    ("events::PUSH", 6_000),
     // Rows read per filtered page.
-    ("deliveries_newest", 3_000),
-    ("deliveries_failed", 3_000),
-    ("deliveries_of_subscription", 3_000),
+    ("deliveries::NEWEST", 3_000),
+    ("deliveries::FAILED", 3_000),
+    ("deliveries::OF_SUBSCRIPTION", 3_000),
     // 500 rows per page, each with its subscription and its last attempt.
-    ("deliveries", 5_000),
-    ("audit_list", 1_500),
+    ("deliveries::SHOWN", 5_000),
+    ("audit::LIST", 1_500),
     // Subscriptions times up to 2,002 counted rows, plus the oldest due delivery of each.
-    ("list_subscriptions", 4_000),
-    ("samples_backlog", 2_000),
+    ("statements::LIST_SUBSCRIPTIONS", 4_000),
+    ("samples::BACKLOG", 2_000),
     // Subscriptions times up to 10,000 counted deliveries. The sample may be taken during a bulk change, before any
     // vacuum.
-    ("samples_take", 70_000),
+    ("samples::TAKE", 70_000),
     // A thousand changed rows per batch, each in six indexes.
-    ("pick_failed", 8_000),
-    ("retry_picked", 30_000),
-    ("cancel_where", 25_000),
+    ("statements::PICK_FAILED", 8_000),
+    ("statements::RETRY_PICKED", 30_000),
+    ("statements::CANCEL_WHERE", 25_000),
     // The subscription's backlog: here, a thousand deliveries.
-    ("delete_subscription", 25_000),
+    ("statements::DELETE_SUBSCRIPTION", 25_000),
 ];
 
 /// Statements that no request of this test runs.
 const NOT_WALKED: &[&str] = &[
     // Used only by live pages and by the indexer. tests/it/plans.rs checks their plans.
-    "events_after",
-    "index_page",
+    "events::AFTER",
+    "index::PAGE",
 ];
 
 /// Whether a table grows with the log or with the delivery history.
@@ -93,7 +93,7 @@ pub fn check(requests: &[Request], failed: i64) {
 fn fault(ran: &Ran, failed: i64) -> Option<String> {
     let name = ran.name.unwrap_or(&ran.text);
     let bound = match name {
-        "plan_retry" => DEFAULT_MAX + 5 * failed,
+        "statements::PLAN_RETRY" => DEFAULT_MAX + 5 * failed,
         name => MORE.iter().find(|(known, _)| *known == name).map_or(DEFAULT_MAX, |(_, bound)| *bound),
     };
     if ran.pages > bound {

@@ -8,7 +8,7 @@ pub use writer::{NewEvent, Writer};
 
 use hooks_core::ExposeSecret as _;
 use hooks_core::config::{self, Service};
-use hooks_core::service::Places;
+use hooks_core::service::Addresses;
 use hooks_core::{Config, token};
 use hooks_subscribe::app::{self, Running, Seams};
 use hooks_testkit::db::TestDb;
@@ -88,7 +88,7 @@ impl Setup {
         let token = mint(&db, "listener", self.sources).await;
         let writer = Writer::new(&db).await;
         let running =
-            app::build(config, &Places::free(), self.seams.clone()).await.expect("build the service");
+            app::build(config, &Addresses::free(), self.seams.clone()).await.expect("build the service");
         Relay { db, running, token, writer }
     }
 }
@@ -116,7 +116,7 @@ impl Relay {
 
     /// Opens a stream with the relay's own token.
     pub async fn listen(&self, path: &str) -> Stream {
-        Stream::open(self.running.address, path, &self.token).await
+        Stream::open(self.running.skeleton.address, path, &self.token).await
     }
 
     pub async fn get(&self, path: &str) -> RawResponse {
@@ -126,12 +126,12 @@ impl Relay {
     pub async fn get_as(&self, path: &str, token: Option<&str>) -> RawResponse {
         let bearer = format!("Bearer {}", token.unwrap_or_default());
         let headers: &[_] = if token.is_some() { &[("Authorization", &*bearer)] } else { &[] };
-        http::get(self.running.address, path, headers).await
+        http::get(self.running.skeleton.address, path, headers).await
     }
 
     /// The value of a metric on the admin port, or zero if it is missing. `name` includes the labels.
     pub async fn metric(&self, name: &str) -> f64 {
-        let text = http::get(self.running.admin_address, "/metrics", &[]).await.text();
+        let text = http::get(self.running.skeleton.admin_address, "/metrics", &[]).await.text();
         let line =
             text.lines().find(|line| line.strip_prefix(name).is_some_and(|rest| rest.starts_with(' ')));
         line.and_then(|line| line.rsplit(' ').next()?.parse().ok()).unwrap_or(0.0)
@@ -151,7 +151,7 @@ pub async fn listen_with(relay: &Relay, path: &str, headers: &[(&str, &str)]) ->
     let bearer = format!("Bearer {}", relay.token);
     let mut all = vec![("Authorization", &*bearer)];
     all.extend_from_slice(headers);
-    Stream::connect(relay.running.address, path, &all).await
+    Stream::connect(relay.running.skeleton.address, path, &all).await
 }
 
 /// The sequences of the next `n` messages.

@@ -1,7 +1,6 @@
 //! Runs the PostgreSQL server of `dev`: creates, starts, adopts, watches and stops it.
 
 use super::super::console::Console;
-use super::super::process::{command_of, is_alive, signal};
 use super::super::secrets::{Passwords, SUPERUSER};
 use super::account::{self, Account, give};
 use super::binaries::{self, Binaries};
@@ -9,6 +8,7 @@ use super::download::{Consent, Downloads, find_or_download};
 use super::home::Home;
 use super::postmaster::Postmaster;
 use crate::commands::Failed;
+use crate::process::{command_of, is_alive, signal};
 use anyhow::{Context, Result, bail};
 use hooks_core::ExposeSecret as _;
 use hooks_core::Secret;

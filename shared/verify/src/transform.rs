@@ -1,4 +1,4 @@
-//! Changes to texts, two of which providers make to a value before they sign it.
+//! Text replacements, including those that HubSpot and Box apply to a value before they sign it.
 
 use memchr::memmem;
 use std::borrow::Cow;

@@ -3,8 +3,8 @@
 
 use super::FieldFault;
 use super::destination::{Policy, Refused, Resolver, Unusable};
-use crate::Invalid;
-use crate::config::RetrySchedule;
+use hooks_core::Invalid;
+use hooks_core::config::RetrySchedule;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 use std::sync::Arc;
@@ -73,15 +73,6 @@ impl From<Json<Settings>> for Settings {
     }
 }
 
-/// Checks that need other crates, which this one does not import.
-#[derive(Debug, Clone, Copy)]
-pub struct Checks {
-    /// Whether requests can be signed as this provider does.
-    pub signs: fn(&str) -> bool,
-    /// What is wrong with a filter, as paths and problems.
-    pub filter: fn(&Value) -> Vec<(String, String)>,
-}
-
 impl Settings {
     /// Returns a copy with changes.
     pub fn with(&self, changes: &Map<String, Value>) -> Result<Self, Vec<FieldFault>> {
@@ -111,20 +102,20 @@ impl Settings {
         if faults.is_empty() { Ok(settings) } else { Err(faults) }
     }
 
-    /// Whether the subscription is disabled when a delivery has failed for good.
+    /// Whether the subscription is disabled when a delivery has failed permanently.
     pub fn stops_on_failure(&self) -> bool {
         self.ordered && self.on_failure == "stop"
     }
 
     /// Everything that is invalid, except for the destination's address: see [`check_destination`].
-    pub fn faults(&self, checks: Checks) -> Vec<FieldFault> {
+    pub fn faults(&self) -> Vec<FieldFault> {
         let mut faults = Vec::new();
         let mut check = |field: &str, verdict: Result<(), Invalid>| {
             faults.extend(verdict.err().map(|message| FieldFault::new(field, message)));
         };
         let expect = |holds: bool, message: &str| if holds { Ok(()) } else { Err(message.into()) };
-        check("name", crate::name::check(&self.name));
-        check("signing", check_signing(&self.signing, checks.signs));
+        check("name", hooks_core::name::check(&self.name));
+        check("signing", check_signing(&self.signing));
         check("max_in_flight", expect((1..=1000).contains(&self.max_in_flight), "must be from 1 to 1000"));
         let is_rate = |rate: f32| rate.is_finite() && rate > 0.0 && rate <= 100_000.0;
         check(
@@ -138,7 +129,7 @@ impl Settings {
             check(format!("retry.{}", fault.key).trim_end_matches('.'), Err(fault.message.into()));
         }
         check("where", expect(!self.r#where.iter().any(has_nul), "must not contain the character U+0000"));
-        let filter = self.r#where.iter().flat_map(checks.filter);
+        let filter = self.r#where.iter().flat_map(hooks_filter::check);
         faults.extend(filter.map(|(path, problem)| FieldFault::new(&path, problem)));
         faults
     }
@@ -161,8 +152,8 @@ fn has_nul(value: &Value) -> bool {
     }
 }
 
-fn check_signing(name: &str, signs: fn(&str) -> bool) -> Result<(), Invalid> {
-    if name == "hooks" || signs(name) {
+fn check_signing(name: &str) -> Result<(), Invalid> {
+    if name == "hooks" || hooks_verify::preset(name).is_some() {
         return Ok(());
     }
     Err(format!("`{name}` is not a signing scheme: use hooks, standard_webhooks or a preset that can sign")
@@ -236,8 +227,8 @@ impl NewSubscription {
     }
 
     /// Everything that is invalid, except for the destination's address.
-    pub fn faults(&self, checks: Checks) -> Vec<FieldFault> {
-        let mut faults = self.settings.faults(checks);
+    pub fn faults(&self) -> Vec<FieldFault> {
+        let mut faults = self.settings.faults();
         let fits = |secret: &String| {
             (16..=512).contains(&secret.len()) && secret.chars().all(|c| c.is_ascii_graphic())
         };
@@ -322,9 +313,6 @@ mod tests {
         serde_json::from_value(value).expect("an object")
     }
 
-    const CHECKS: Checks =
-        Checks { signs: |_| false, filter: |_| vec![("where.body.$gt".into(), "is wrong".into())] };
-
     fn fields(faults: &[FieldFault]) -> Vec<&str> {
         let mut fields: Vec<_> = faults.iter().map(|fault| fault.field.as_str()).collect();
         fields.sort_unstable();
@@ -337,7 +325,7 @@ mod tests {
             NewSubscription::read(members(json!({"name": "n", "source": "s", "url": "https://example.com"})));
         let read = read.expect("a subscription");
         assert_eq!(read, NewSubscription::new("n", "s", "https://example.com"));
-        assert!(read.faults(CHECKS).is_empty());
+        assert!(read.faults().is_empty());
         let from = |start: &str| serde_json::from_str::<Start>(start).ok();
         assert_eq!((from("0"), from("\"latest\"")), (Some(Start::After(0)), Some(Start::Latest)));
         assert_eq!((from("-1"), from("\"oldest\"")), (None, None));
@@ -386,6 +374,6 @@ mod tests {
             "signing",
             "where.body.$gt",
         ];
-        assert_eq!(fields(&bad.faults(CHECKS)), expected);
+        assert_eq!(fields(&bad.faults()), expected);
     }
 }

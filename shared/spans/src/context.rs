@@ -1,6 +1,6 @@
 //! The position of an event in a trace.
 
-use crate::event::{Header, header};
+use hooks_core::event::{Header, header};
 use opentelemetry::Context;
 use opentelemetry::propagation::TextMapPropagator;
 use opentelemetry::trace::{SpanContext, SpanId, TraceContextExt, TraceId, TraceState};
@@ -11,7 +11,7 @@ use std::collections::HashMap;
 /// The trace of an event: the provider's, if it sent a W3C `traceparent`, otherwise a new one. The relay derives its
 /// ids from the event id. All services therefore compute the same ids without storing or exchanging them.
 #[derive(Debug, Clone, PartialEq)]
-pub struct Place {
+pub struct TraceContext {
     pub(super) trace: TraceId,
     /// The provider's span, or the invalid id if the trace begins here.
     pub(super) parent: SpanId,
@@ -22,7 +22,7 @@ pub struct Place {
     pub(super) sampled: bool,
 }
 
-impl Place {
+impl TraceContext {
     /// Ignores a `traceparent` that is invalid or occurs twice.
     pub fn of(event_id: &str, headers: &[Header]) -> Self {
         let digest: [u8; 32] = Sha256::digest(event_id.as_bytes()).into();
@@ -81,29 +81,32 @@ mod tests {
 
     #[test]
     fn provider_trace_is_continued_whatever_the_case_of_its_header() {
-        let place = Place::of("evt_1", &headers(&[("TraceParent", PARENT), ("tracestate", "a=1")]));
-        assert_eq!(place.trace.to_string(), "0af7651916cd43dd8448eb211c80319c");
-        assert_eq!(place.parent.to_string(), "b7ad6b7169203331");
-        assert_eq!(place.state.header(), "a=1");
-        assert!(place.sampled);
+        let context = TraceContext::of("evt_1", &headers(&[("TraceParent", PARENT), ("tracestate", "a=1")]));
+        assert_eq!(context.trace.to_string(), "0af7651916cd43dd8448eb211c80319c");
+        assert_eq!(context.parent.to_string(), "b7ad6b7169203331");
+        assert_eq!(context.state.header(), "a=1");
+        assert!(context.sampled);
         let unsampled = PARENT.replace("-01", "-00");
-        assert!(!Place::of("evt_1", &headers(&[("traceparent", &unsampled)])).sampled);
+        assert!(!TraceContext::of("evt_1", &headers(&[("traceparent", &unsampled)])).sampled);
     }
 
     #[test]
     fn event_without_valid_traceparent_has_a_trace_derived_from_its_id() {
-        let own = Place::of("evt_1", &[]);
-        assert_eq!(own, Place::of("evt_1", &headers(&[("Host", "relay.example")])));
-        assert_ne!(own.trace, Place::of("evt_2", &[]).trace);
-        assert_ne!(own.ingest_span, Place::of("evt_2", &[]).ingest_span);
+        let own = TraceContext::of("evt_1", &[]);
+        assert_eq!(own, TraceContext::of("evt_1", &headers(&[("Host", "relay.example")])));
+        assert_ne!(own.trace, TraceContext::of("evt_2", &[]).trace);
+        assert_ne!(own.ingest_span, TraceContext::of("evt_2", &[]).ingest_span);
         assert_eq!((own.parent, own.sampled), (SpanId::INVALID, true));
         let zeros = "00-00000000000000000000000000000000-b7ad6b7169203331-01";
         for bad in
             ["", "nonsense", zeros, &PARENT[..52], "ff-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01"]
         {
-            assert_eq!(Place::of("evt_1", &headers(&[("traceparent", bad)])), own, "{bad}");
+            assert_eq!(TraceContext::of("evt_1", &headers(&[("traceparent", bad)])), own, "{bad}");
         }
-        assert_eq!(Place::of("evt_1", &headers(&[("traceparent", PARENT), ("traceparent", PARENT)])), own);
-        assert_eq!(Place::of("evt_1", &[(b"traceparent".to_vec(), vec![0xff])]), own);
+        assert_eq!(
+            TraceContext::of("evt_1", &headers(&[("traceparent", PARENT), ("traceparent", PARENT)])),
+            own
+        );
+        assert_eq!(TraceContext::of("evt_1", &[(b"traceparent".to_vec(), vec![0xff])]), own);
     }
 }

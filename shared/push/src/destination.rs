@@ -1,8 +1,8 @@
 //! Decides to which URLs and addresses events may be pushed. The relay resolves the host name, checks every address,
 //! and connects to a checked address. A name that resolves differently the next time therefore cannot bypass the check.
 
-use crate::Invalid;
 use futures_util::future::BoxFuture;
+use hooks_core::Invalid;
 use ipnet::IpNet;
 use std::fmt;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};

@@ -98,6 +98,11 @@ fn ps(pid: i32, column: &str) -> Option<String> {
     (!text.is_empty()).then_some(text)
 }
 
+/// A new process shares this one's open files until its program starts. Tests that start programs could therefore keep
+/// the locks, ports and files of other tests busy. These tests run one at a time.
+#[cfg(test)]
+pub static TURN: tokio::sync::Mutex<()> = tokio::sync::Mutex::const_new(());
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -108,7 +113,7 @@ mod tests {
 
     #[test]
     fn only_the_same_process_matches_its_identity() {
-        let _turn = super::super::TURN.blocking_lock();
+        let _turn = TURN.blocking_lock();
         let mut child = sleeper("/here/.hooks");
         let pid = child.id() as i32;
         // Between fork and exec, the process still runs this test's program.

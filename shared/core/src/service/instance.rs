@@ -1,6 +1,6 @@
 //! The row of this process in `service_instances`. The inspector and `hooksctl doctor` show these rows.
 
-use crate::db::{Pool, Sql, StoreError};
+use crate::db::{Pool, StoreError};
 use crate::shutdown::Shutdown;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -8,26 +8,25 @@ use uuid::Uuid;
 
 const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(10);
 
-const HEARTBEAT: Sql = Sql {
-    name: "heartbeat",
-    text: "insert into service_instances (id, service, version, config_hash, started_at, seen_at) \
-           values ($1, $2, $3, $4, now(), now()) \
-           on conflict (id) do update set seen_at = now(), config_hash = excluded.config_hash",
-};
-const REMOVE: Sql = Sql { name: "remove_instance", text: "delete from service_instances where id = $1" };
+crate::statements! {
+    HEARTBEAT =
+        "insert into service_instances (id, service, version, config_hash, started_at, seen_at)
+         values ($1, $2, $3, $4, now(), now())
+         on conflict (id) do update set seen_at = now(), config_hash = excluded.config_hash";
+    REMOVE = "delete from service_instances where id = $1";
+}
 
 /// The identity of this process.
 #[derive(Debug, Clone)]
 pub struct Instance {
     pub id: Uuid,
     pub service: &'static str,
-    pub version: &'static str,
     config_hash: Arc<Mutex<String>>,
 }
 
 impl Instance {
-    pub fn new(service: &'static str, version: &'static str, config_hash: String) -> Self {
-        Self { id: Uuid::new_v4(), service, version, config_hash: Arc::new(Mutex::new(config_hash)) }
+    pub fn new(service: &'static str, config_hash: String) -> Self {
+        Self { id: Uuid::new_v4(), service, config_hash: Arc::new(Mutex::new(config_hash)) }
     }
 
     /// The hash of the current configuration.
@@ -51,7 +50,7 @@ impl Instance {
                         let stored = async {
                             let session = pool.get().await?;
                             let hash = self.config_hash();
-                            session.run(HEARTBEAT, &[&self.id, &self.service, &self.version, &hash]).await?;
+                            session.run(HEARTBEAT, &[&self.id, &self.service, &env!("CARGO_PKG_VERSION"), &hash]).await?;
                             Ok::<_, StoreError>(())
                         };
                         if let Err(error) = stored.await {

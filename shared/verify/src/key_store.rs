@@ -5,7 +5,7 @@
 //! the provider retries.
 
 use super::certificate::Certificate;
-use super::keys::Jwk;
+use super::jwk::Jwk;
 use crate::{ExposeSecret as _, Invalid, Secret};
 use serde_json::{Value, json};
 use std::collections::HashMap;

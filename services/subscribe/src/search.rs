@@ -1,10 +1,9 @@
 //! Lists the stored events that match a filter. They are read one by one, because a filter needs headers and bodies.
 
-use super::list::{ListPage, Listed, list_all};
-use super::log::event;
 use crate::document::{self, document, is_large};
 use crate::frame::{Sending, message};
 use crate::query::ListQuery;
+use crate::store::{ListPage, Listed, event, list};
 use futures_util::stream::{self, StreamExt as _};
 use hooks_core::day::Day;
 use hooks_core::db::Session;
@@ -19,14 +18,11 @@ const TIME_LIMIT: Duration = Duration::from_secs(5);
 /// Statements that are sent without waiting for earlier results.
 const PIPELINED: usize = 16;
 
-pub(super) async fn search(
-    session: &Session,
-    source: &str,
-    query: &ListQuery,
-    filter: &Filter,
-) -> Result<ListPage, Error> {
+/// Reads the page of events that match the query and its filter, if it has one.
+pub async fn search(session: &Session, source: &str, query: &ListQuery) -> Result<ListPage, Error> {
+    let Some(filter) = &query.filter else { return list(session, source, query).await };
     let candidates = ListQuery { limit: MAX_EVENTS, ..query.clone() };
-    let candidates = list_all(session, source, &candidates).await?;
+    let candidates = list(session, source, &candidates).await?;
     let (mut events, mut bytes, started) = (Vec::new(), 0, Instant::now());
     let mut checked = stream::iter(candidates.events)
         .map(async |candidate| (matches(session, source, &candidate, filter).await, candidate))

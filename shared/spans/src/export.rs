@@ -1,8 +1,8 @@
 //! Sends spans to the collector in batches (OTLP over HTTP), from a separate thread.
 
-use crate::Invalid;
 use async_trait::async_trait;
 use bytes::Bytes;
+use hooks_core::Invalid;
 use http::{Request, Response};
 use opentelemetry_http::{HttpClient, HttpError};
 use opentelemetry_otlp::{SpanExporter, WithHttpConfig};

@@ -1,12 +1,12 @@
 //! Reads the subscriptions in `hooks.yaml` (`push.subscriptions`).
 
 use super::FieldFault;
-use super::settings::{Checks, NewSubscription, sign_by_default};
-use crate::config::{Config, SYSTEM_SOURCE, Source};
+use super::settings::{NewSubscription, sign_by_default};
+use hooks_core::config::{Config, SYSTEM_SOURCE, Source};
 use serde_json::Value;
 
 /// Reads a mapping from names to settings.
-pub fn read(config: &Config, checks: Checks) -> Result<Vec<NewSubscription>, Vec<FieldFault>> {
+pub fn read(config: &Config) -> Result<Vec<NewSubscription>, Vec<FieldFault>> {
     let Some(value) = &config.push.subscriptions else { return Ok(Vec::new()) };
     let Value::Object(map) = value else {
         let message =
@@ -15,7 +15,7 @@ pub fn read(config: &Config, checks: Checks) -> Result<Vec<NewSubscription>, Vec
     };
     let (mut all, mut faults) = (Vec::new(), Vec::new());
     for (name, entry) in map {
-        match one(config, name, entry, checks) {
+        match one(config, name, entry) {
             Ok(read) => all.push(read),
             Err(found) => faults.extend(found.into_iter().map(|fault| {
                 let path = format!("push.subscriptions.{name}.{}", fault.field);
@@ -26,12 +26,7 @@ pub fn read(config: &Config, checks: Checks) -> Result<Vec<NewSubscription>, Vec
     if faults.is_empty() { Ok(all) } else { Err(faults) }
 }
 
-fn one(
-    config: &Config,
-    name: &str,
-    entry: &Value,
-    checks: Checks,
-) -> Result<NewSubscription, Vec<FieldFault>> {
+fn one(config: &Config, name: &str, entry: &Value) -> Result<NewSubscription, Vec<FieldFault>> {
     let Value::Object(members) = entry else {
         return Err(vec![FieldFault::new(
             "",
@@ -43,7 +38,7 @@ fn one(
     let source = members.get("source").and_then(Value::as_str).and_then(|name| config.sources.get(name));
     sign_by_default(&mut members, source.is_some_and(Source::is_published));
     let read = NewSubscription::read(members)?;
-    let mut faults = read.faults(checks);
+    let mut faults = read.faults();
     if !config.sources.contains_key(&read.source) && read.source != SYSTEM_SOURCE {
         faults.push(FieldFault::new(
             "source",

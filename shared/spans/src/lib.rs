@@ -2,12 +2,12 @@
 //! unless the standard variables, such as `OTEL_EXPORTER_OTLP_ENDPOINT`, select a collector. If the collector is slow,
 //! spans are dropped, because the service must not wait for it.
 
+mod context;
 mod export;
-mod place;
 
-pub use place::Place;
+pub use context::TraceContext;
 
-use crate::Invalid;
+use hooks_core::Invalid;
 use opentelemetry::trace::{SpanId, SpanKind, Status, TraceFlags};
 use opentelemetry::{InstrumentationScope, KeyValue, Value, trace::SpanContext};
 use opentelemetry_sdk::trace::{BatchSpanProcessor, SpanData, SpanProcessor};
@@ -24,7 +24,7 @@ pub struct Spans(Option<Arc<BatchSpanProcessor>>);
 
 /// An operation on an event.
 #[derive(Debug)]
-pub struct Done {
+pub struct Operation {
     pub name: String,
     pub began: OffsetDateTime,
     pub ended: OffsetDateTime,
@@ -46,31 +46,48 @@ impl Spans {
     }
 
     /// Records that ingest accepted the event.
-    pub fn taken_in(&self, place: &Place, done: Done) {
-        self.export(place, place.ingest_span, place.parent, SpanKind::Server, done);
+    pub fn record_ingest(&self, context: &TraceContext, operation: Operation) {
+        self.export(context, context.ingest_span, context.parent, SpanKind::Server, operation);
     }
 
     /// Records an attempt to push the event.
-    pub fn sent_on(&self, place: &Place, done: Done) {
+    pub fn record_attempt(&self, context: &TraceContext, operation: Operation) {
         let id = SpanId::from_bytes(rand::random());
-        self.export(place, id, place.ingest_span, SpanKind::Client, done);
+        self.export(context, id, context.ingest_span, SpanKind::Client, operation);
     }
 
-    fn export(&self, place: &Place, id: SpanId, parent: SpanId, kind: SpanKind, done: Done) {
-        let Some(processor) = self.0.as_ref().filter(|_| place.sampled) else { return };
+    fn export(
+        &self,
+        context: &TraceContext,
+        id: SpanId,
+        parent: SpanId,
+        kind: SpanKind,
+        operation: Operation,
+    ) {
+        let Some(processor) = self.0.as_ref().filter(|_| context.sampled) else { return };
         processor.on_end(SpanData {
-            span_context: SpanContext::new(place.trace, id, TraceFlags::SAMPLED, false, place.state.clone()),
+            span_context: SpanContext::new(
+                context.trace,
+                id,
+                TraceFlags::SAMPLED,
+                false,
+                context.state.clone(),
+            ),
             parent_span_id: parent,
             parent_span_is_remote: true,
             span_kind: kind,
-            name: done.name.into(),
-            start_time: done.began.into(),
-            end_time: done.ended.into(),
-            attributes: done.attributes.into_iter().map(|(key, value)| KeyValue::new(key, value)).collect(),
+            name: operation.name.into(),
+            start_time: operation.began.into(),
+            end_time: operation.ended.into(),
+            attributes: operation
+                .attributes
+                .into_iter()
+                .map(|(key, value)| KeyValue::new(key, value))
+                .collect(),
             dropped_attributes_count: 0,
             events: Default::default(),
             links: Default::default(),
-            status: done.failure.map_or(Status::Unset, Status::error),
+            status: operation.failure.map_or(Status::Unset, Status::error),
             instrumentation_scope: InstrumentationScope::builder("hooks")
                 .with_version(env!("CARGO_PKG_VERSION"))
                 .build(),

@@ -1,8 +1,0 @@
--- The day of the event $2 of source $1, if that sequence was ever used.
-select day
-from (select day, last_sequence
-    from event_days
-    where source = $1 and first_sequence <= $2
-    order by first_sequence desc
-    limit 1) holding
-where last_sequence is null or last_sequence >= $2

@@ -1,0 +1,29 @@
+//! Finds the day of an event from its sequence, so that the statement that reads it needs only one partition.
+
+use crate::day::Day;
+use crate::db::{FromRow, Session};
+use tokio_postgres::Error;
+
+crate::statements! {
+    DAY_OF = include_str!("event_days/day_of.sql");
+    DAY_AFTER = include_str!("event_days/day_after.sql");
+}
+
+/// The sequences of a source on one day. `last_sequence` is None for the newest day.
+#[derive(Debug, Clone, Copy, FromRow)]
+pub struct DaySpan {
+    pub day: Day,
+    pub first_sequence: i64,
+    pub last_sequence: Option<i64>,
+}
+
+/// The day of the first event after `after`, or None if nothing after it is stored.
+pub async fn day_after(session: &Session, source: &str, after: i64) -> Result<Option<DaySpan>, Error> {
+    session.find(DAY_AFTER, &[&source, &after]).await
+}
+
+/// The day of a sequence, if it was ever assigned.
+pub async fn day_of(session: &Session, source: &str, sequence: i64) -> Result<Option<Day>, Error> {
+    let row = session.row(DAY_OF, &[&source, &sequence]).await?;
+    row.map(|row| row.try_get("day")).transpose()
+}

@@ -1,0 +1,115 @@
+//! The parts that every running service has: its ports, readiness, metrics and background tasks.
+
+use super::instance::Instance;
+use super::refused::Refused;
+use crate::admin::{self, Metrics, Readiness};
+use crate::config::{Config, Service};
+use crate::db::{self, Pool};
+use crate::shutdown::{self, Shutdown, ShutdownTrigger};
+use actix_web::dev::ServerHandle;
+use std::net::{SocketAddr, TcpListener};
+use std::time::Duration;
+use tokio::task::JoinHandle;
+use tokio::time::{Instant, timeout_at};
+
+/// How long background tasks may take to clean up when the service stops.
+const CLEANUP_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// The addresses on which a service listens.
+#[derive(Debug, Clone)]
+pub struct Addresses {
+    pub listen: String,
+    pub admin: String,
+}
+
+impl Addresses {
+    /// Free ports on loopback.
+    pub fn free() -> Self {
+        Self { listen: "127.0.0.1:0".to_owned(), admin: "127.0.0.1:0".to_owned() }
+    }
+}
+
+/// The common parts of a running service.
+#[derive(Debug)]
+pub struct Skeleton {
+    pub address: SocketAddr,
+    pub admin_address: SocketAddr,
+    pub readiness: Readiness,
+    pub metrics: Metrics,
+    pub instance: Instance,
+    /// Tells background tasks to stop.
+    pub shutdown: Shutdown,
+    /// The tasks for which [`Self::stop`] waits.
+    pub tasks: Vec<JoinHandle<()>>,
+    trigger: ShutdownTrigger,
+    admin: ServerHandle,
+}
+
+impl Skeleton {
+    /// Opens both ports, serves the admin port, and starts to check the database. Returns the public port for the service
+    /// to serve. The service is ready when the database, its schema and all `conditions` are.
+    pub fn start(
+        service: Service,
+        config: &Config,
+        addresses: &Addresses,
+        pool: &Pool,
+        conditions: &[&'static str],
+    ) -> Result<(Self, TcpListener), Refused> {
+        let (listener, address) = bind("--listen", &addresses.listen)?;
+        let (admin_listener, admin_address) = bind("--admin-listen", &addresses.admin)?;
+        let readiness = Readiness::waiting_for(&[&[db::DATABASE, db::SCHEMA], conditions].concat());
+        let metrics = Metrics::default();
+        let server = admin::serve(admin_listener, readiness.clone(), metrics.clone())
+            .map_err(|error| format!("--admin-listen {admin_address}: {error}"))?;
+        let admin = server.handle();
+        tokio::spawn(server);
+        let (trigger, shutdown) = shutdown::manual();
+        let instance = Instance::new(service.name(), config.hash.clone());
+        db::watch_database(pool.clone(), readiness.clone(), shutdown.clone());
+        let tasks = vec![instance.clone().keep_alive(pool.clone(), shutdown.clone())];
+        let skeleton =
+            Self { address, admin_address, readiness, metrics, instance, shutdown, tasks, trigger, admin };
+        Ok((skeleton, listener))
+    }
+
+    /// The error for a server that cannot start on the public port.
+    pub fn cannot_serve(&self, error: std::io::Error) -> Refused {
+        Refused(format!("--listen {}: {error}", self.address))
+    }
+
+    /// Reports that the service is not ready, and tells background tasks to stop.
+    pub fn begin_shutdown(&self) {
+        self.readiness.stop();
+        self.trigger.stop();
+    }
+
+    /// Stops the background tasks, then closes the admin port. Aborts tasks that take too long.
+    pub async fn stop(self) {
+        self.begin_shutdown();
+        let deadline = Instant::now() + CLEANUP_TIMEOUT;
+        for mut task in self.tasks {
+            if timeout_at(deadline, &mut task).await.is_err() {
+                task.abort();
+            }
+        }
+        self.admin.stop(false).await;
+    }
+}
+
+/// Opens a port. Port 0 selects a free one. The error says what the user can do.
+fn bind(flag: &str, address: &str) -> Result<(TcpListener, SocketAddr), Refused> {
+    let cannot = |error: std::io::Error| {
+        let hint = match error.kind() {
+            std::io::ErrorKind::AddrInUse => "another process has this port; stop it or choose another",
+            std::io::ErrorKind::PermissionDenied => {
+                "this port requires root privileges; choose one above 1023"
+            }
+            _ => "use an address of this machine, such as 127.0.0.1:8080",
+        };
+        Refused(format!("{flag} {address} cannot be opened: {error}; {hint}"))
+    };
+    let listener = TcpListener::bind(address).map_err(cannot)?;
+    listener.set_nonblocking(true).map_err(cannot)?;
+    let bound = listener.local_addr().map_err(cannot)?;
+    Ok((listener, bound))
+}
