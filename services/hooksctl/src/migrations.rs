@@ -7,21 +7,8 @@ use hooks_core::db::{Failure, Session, describe, failure_of, transaction};
 use refinery_core::{Migration, Runner};
 use std::time::Duration;
 
-/// Every file of `migrations/NNNN_….sql`, in order. A test compares this list with the folder.
-pub const MIGRATIONS: &[(&str, &str)] = &[
-    ("0001_create_log", include_str!("../../../migrations/0001_create_log.sql")),
-    ("0002_create_push", include_str!("../../../migrations/0002_create_push.sql")),
-    ("0003_create_people", include_str!("../../../migrations/0003_create_people.sql")),
-    ("0004_keep_rejected", include_str!("../../../migrations/0004_keep_rejected.sql")),
-    ("0005_add_ingest_functions", include_str!("../../../migrations/0005_add_ingest_functions.sql")),
-    ("0006_count_unsent", include_str!("../../../migrations/0006_count_unsent.sql")),
-    ("0007_save_searches", include_str!("../../../migrations/0007_save_searches.sql")),
-    ("0008_speed_up_append", include_str!("../../../migrations/0008_speed_up_append.sql")),
-    ("0009_index_by_block", include_str!("../../../migrations/0009_index_by_block.sql")),
-    ("0010_filter_push", include_str!("../../../migrations/0010_filter_push.sql")),
-    ("0011_publish_events", include_str!("../../../migrations/0011_publish_events.sql")),
-    ("0012_recover_deliveries", include_str!("../../../migrations/0012_recover_deliveries.sql")),
-];
+/// Every file of `migrations/NNNN_….sql`, in order. `build.rs` writes the list.
+pub const MIGRATIONS: &[(&str, &str)] = include!(concat!(env!("OUT_DIR"), "/migrations.rs"));
 /// The outbox, also for the databases of applications.
 const OUTBOX: &str = include_str!("../../../migrations/outbox.sql");
 const GRANTS: &str = include_str!("../../../migrations/grants.sql");
