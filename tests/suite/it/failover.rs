@@ -15,10 +15,6 @@ use hooks_testkit::until;
 
 use crate::relay::{PATIENCE, SOURCES, listen, make_token, signed, start};
 
-fn address(cluster: &Cluster) -> SocketAddr {
-    SocketAddr::from(([127, 0, 0, 1], cluster.port()))
-}
-
 /// Sends an event until it is accepted, and returns its sequence number.
 async fn store(ingest: SocketAddr, id: &str) -> i64 {
     let bytes = request("POST", "/ingest/one", &borrowed(&signed(id, b"{}")), b"{}");
@@ -30,28 +26,33 @@ async fn store(ingest: SocketAddr, id: &str) -> i64 {
     .await
 }
 
-#[tokio::test]
-async fn listener_that_has_seen_lost_events_is_notified_and_gets_all_new_events() {
-    let primary = Cluster::start(Options::default()).await;
-    let db = TestDb::on(&primary).await;
-    make_token(&db).await;
-    let replication = Proxy::to(address(&primary)).await;
-    let standby = primary.standby_via(replication.addr()).await;
-    let link = Proxy::to(address(&primary)).await;
-    let config = ConfigFile::write(SOURCES);
-    let ingest = start("ingest", &config, &link.url(&db.url_for("ingest"))).await;
-    let subscribe = start("subscribe", &config, &link.url(&db.url_for("subscribe"))).await;
-    let (ingest_at, subscribe_at) = (ingest.address().await, subscribe.address().await);
-
+/// Stores events 1 to 8, of which the standby receives only the first five.
+async fn store_and_lose(ingest_at: SocketAddr, primary: &Cluster, standby: &Cluster, replication: &Proxy) {
     for n in 1..=5 {
         assert_eq!(store(ingest_at, &format!("kept-{n}")).await, n);
     }
-    standby.caught_up_with(&primary, PATIENCE).await;
+    standby.caught_up_with(primary, PATIENCE).await;
     replication.refuse().await;
     replication.cut().await;
     for n in 6..=8 {
         assert_eq!(store(ingest_at, &format!("lost-{n}")).await, n);
     }
+}
+
+#[tokio::test]
+async fn listener_that_has_seen_lost_events_is_notified_and_gets_all_new_events() {
+    let primary = Cluster::start(Options::default()).await;
+    let db = TestDb::on(&primary).await;
+    make_token(&db).await;
+    let replication = Proxy::to(primary.address()).await;
+    let standby = primary.standby_via(replication.addr()).await;
+    let link = Proxy::to(primary.address()).await;
+    let config = ConfigFile::write(SOURCES);
+    let ingest = start("ingest", &config, &link.url(&db.url_for("ingest"))).await;
+    let subscribe = start("subscribe", &config, &link.url(&db.url_for("subscribe"))).await;
+    let (ingest_at, subscribe_at) = (ingest.address().await, subscribe.address().await);
+
+    store_and_lose(ingest_at, &primary, &standby, &replication).await;
     let mut open = listen(subscribe_at, "one", 0).await;
     let seen: Vec<_> =
         open.collect_until(8, PATIENCE).await.iter().map(|message| message.sequence()).collect();
@@ -59,7 +60,7 @@ async fn listener_that_has_seen_lost_events_is_notified_and_gets_all_new_events(
 
     primary.stop(StopMode::Immediate).await;
     standby.promote().await;
-    link.retarget(address(&standby));
+    link.retarget(standby.address());
     link.cut().await;
     subscribe.wait_log("the log became shorter", PATIENCE).await;
 
@@ -85,30 +86,22 @@ async fn lost_events_are_not_read_from_a_standby_of_the_old_primary() {
     let primary = Cluster::start(Options::default()).await;
     let db = TestDb::on(&primary).await;
     make_token(&db).await;
-    let replication = Proxy::to(address(&primary)).await;
+    let replication = Proxy::to(primary.address()).await;
     let standby = primary.standby_via(replication.addr()).await;
     let reads = primary.standby().await;
-    let read_link = Proxy::to(address(&reads)).await;
-    let link = Proxy::to(address(&primary)).await;
+    let read_link = Proxy::to(reads.address()).await;
+    let link = Proxy::to(primary.address()).await;
     // With such a small ring, listeners read from the standby.
     let config = ConfigFile::write(&SOURCES.replace("keepalive", "ring_bytes: 1KiB, keepalive"));
     let ingest = start("ingest", &config, &link.url(&db.url_for("ingest"))).await;
     let ingest_at = ingest.address().await;
-    for n in 1..=5 {
-        assert_eq!(store(ingest_at, &format!("kept-{n}")).await, n);
-    }
-    standby.caught_up_with(&primary, PATIENCE).await;
-    replication.refuse().await;
-    replication.cut().await;
-    for n in 6..=8 {
-        assert_eq!(store(ingest_at, &format!("lost-{n}")).await, n);
-    }
+    store_and_lose(ingest_at, &primary, &standby, &replication).await;
     // The WAL of the old primary stays longer than that of the new one, so its length does not give the standby away.
     db.execute("select pg_logical_emit_message(false, 'test', repeat('x', 20000000))", &[]).await;
     reads.caught_up_with(&primary, PATIENCE).await;
     primary.stop(StopMode::Immediate).await;
     standby.promote().await;
-    link.retarget(address(&standby));
+    link.retarget(standby.address());
     link.cut().await;
 
     let url = db.url_for("subscribe");

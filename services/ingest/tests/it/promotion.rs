@@ -9,16 +9,12 @@ use hooks_testkit::proxy::Proxy;
 use hooks_testkit::until;
 use std::net::SocketAddr;
 
-fn address(cluster: &Cluster) -> SocketAddr {
-    SocketAddr::from(([127, 0, 0, 1], cluster.port()))
-}
-
 #[tokio::test]
 async fn sequence_numbers_are_not_reused_after_a_promotion_that_lost_commits() {
     let primary = Cluster::start(Options::default()).await;
     let db = TestDb::on(&primary).await;
     let name = db.name().to_owned();
-    let replication = Proxy::to(address(&primary)).await;
+    let replication = Proxy::to(primary.address()).await;
     let standby = primary.standby_via(replication.addr()).await;
     let url = db.url_for("ingest");
     let proxy = Proxy::to_database(&url).await;
@@ -38,7 +34,7 @@ async fn sequence_numbers_are_not_reused_after_a_promotion_that_lost_commits() {
 
     primary.stop(StopMode::Immediate).await;
     standby.promote().await;
-    proxy.retarget(address(&standby));
+    proxy.retarget(standby.address());
     proxy.cut().await;
 
     let send = async |service: SocketAddr, id: &str| {

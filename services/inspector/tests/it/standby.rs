@@ -2,10 +2,8 @@
 
 use crate::desk::{As, Desk, Stored};
 use hooks_testkit::db::TestDb;
-use hooks_testkit::gate::Gate;
 use hooks_testkit::pg::{Cluster, Options};
 use hooks_testkit::proxy::{At, Proxy};
-use std::net::SocketAddr;
 use std::time::Duration;
 
 const PATIENCE: Duration = Duration::from_secs(20);
@@ -15,11 +13,9 @@ async fn events_are_searched_on_the_standby_unless_it_lags() {
     let primary = Cluster::start(Options::default()).await;
     let db = TestDb::on(&primary).await;
     let standby = primary.standby().await;
-    let link = Proxy::to(SocketAddr::from(([127, 0, 0, 1], standby.port()))).await;
-    let gate = Gate::closed();
-    gate.open();
-    let searches = link.hold_when(At::sql_with("e.headers").always(), gate.clone());
-    let bodies = link.hold_when(At::sql_with("select body, headers from events").always(), gate);
+    let link = Proxy::to(standby.address()).await;
+    let searches = link.count(At::sql_with("e.headers"));
+    let bodies = link.count(At::sql_with("select body, headers from events"));
     let url = link.url(&db.url_for("inspector"));
     let desk = Desk::on(db, &format!("read_database_url: {url}")).await;
     let admin = desk.admin_token().await;

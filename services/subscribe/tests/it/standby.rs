@@ -2,13 +2,11 @@
 
 use crate::support::{NewEvent, PATIENCE, Relay, Setup, now, sequences, sequences_until};
 use hooks_testkit::db::TestDb;
-use hooks_testkit::gate::Gate;
 use hooks_testkit::http;
 use hooks_testkit::pg::{Cluster, Options, StopMode};
 use hooks_testkit::proxy::{At, Proxy, Trip};
 use hooks_testkit::until;
 use serde_json::Value;
-use std::net::SocketAddr;
 
 /// The ring holds only the newest event, so every other one is read from the database.
 const TINY_RING: &str = "subscribe: {keepalive: 300ms, ring_bytes: 1KiB}\n";
@@ -29,10 +27,8 @@ impl Stage {
         let primary = Cluster::start(Options::default()).await;
         let db = TestDb::on(&primary).await;
         let standby = primary.standby().await;
-        let link = Proxy::to(SocketAddr::from(([127, 0, 0, 1], standby.port()))).await;
-        let gate = Gate::closed();
-        gate.open();
-        let pages = link.hold_when(At::sql_with("The next events of source").always(), gate);
+        let link = Proxy::to(standby.address()).await;
+        let pages = link.count(At::sql_with("The next events of source"));
         let setup = Setup { settings: TINY_RING, ..Setup::default() };
         let url = db.url_for("subscribe");
         let mut config = setup.config(&url);

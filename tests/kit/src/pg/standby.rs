@@ -9,9 +9,14 @@ use super::{SUPERUSER, SUPERUSER_PASSWORD, connect};
 use crate::until;
 
 impl Cluster {
+    /// Where the server listens.
+    pub fn address(&self) -> SocketAddr {
+        SocketAddr::from(([127, 0, 0, 1], self.port()))
+    }
+
     /// Starts an asynchronous standby of this cluster and waits until it accepts queries.
     pub async fn standby(&self) -> Cluster {
-        self.standby_via(SocketAddr::from(([127, 0, 0, 1], self.port()))).await
+        self.standby_via(self.address()).await
     }
 
     /// Starts a standby that replicates from `address`, usually a proxy to this cluster. The test can then cut the

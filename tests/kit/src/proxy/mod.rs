@@ -176,6 +176,13 @@ impl Proxy {
         self.trip(at, Action::Hold(gate))
     }
 
+    /// Counts how often `at` happens, without affecting the connection.
+    pub fn count(&self, at: At) -> Trip {
+        let gate = Gate::closed();
+        gate.open();
+        self.hold_when(at.always(), gate)
+    }
+
     fn trip(&self, at: At, action: Action) -> Trip {
         let (tripwire, trip) = Tripwire::new(at, action);
         lock(&self.shared.tripwires).push(tripwire);
