@@ -12,6 +12,7 @@ use crate::phrases::duration;
 use crate::store;
 use crate::store::deliveries::{Delivery, DeliveryFilter};
 use crate::who::VisibleSources;
+use hooks_core::db::Session;
 use serde::{Deserialize, Serialize};
 use time::OffsetDateTime;
 use utoipa::ToSchema;
@@ -113,8 +114,8 @@ pub async fn find(call: &Call) -> Result<deliveries::Detail, Error> {
 }
 
 /// These deliveries with their status and their attempts, in this order. Missing ones are left out.
-pub async fn details(call: &Call, ids: &[String]) -> Result<Vec<deliveries::Detail>, Error> {
-    let all = deliveries::show_all(&*call.session().await?, ids, &call.state.config.push.retry).await?;
+pub async fn details(call: &Call, db: &Session, ids: &[String]) -> Result<Vec<deliveries::Detail>, Error> {
+    let all = deliveries::show_all(db, ids, &call.state.config.push.retry).await?;
     Ok(all.into_iter().map(|detail| with_advice(call, detail)).collect())
 }
 

@@ -106,13 +106,16 @@ pub async fn plan_cancel(call: Call) -> Result<Answer, Error> {
 
 pub async fn cancel(call: Call) -> Result<Answer, Error> {
     let form = call.form()?;
-    let (db, actor) = (acting(&call).await?, call.who.label());
+    let actor = call.who.label();
     if !form.flag("all") {
+        let db = acting(&call).await?;
         return Ok(done("cancelled", cancel_selected(&db, &actor, &selected(&form)?).await?));
     }
     let filter = filter_of(&form)?;
+    let subscriptions = concerned(&call, &filter).await?;
+    let db = acting(&call).await?;
     let mut cancelled = 0;
-    for one in concerned(&call, &filter).await? {
+    for one in subscriptions {
         cancelled += deliveries::cancel_where(
             &db,
             &actor,

@@ -50,7 +50,7 @@ impl Story {
             true => store::audit::of_subjects(&db, &subjects).await?,
             false => Vec::new(),
         };
-        let deliveries = details(call, &ids).await?;
+        let deliveries = details(call, &db, &ids).await?;
         let has_it =
             |id: &str| deliveries.iter().any(|detail: &Detail| detail.delivery.subscription_id == id);
         let without: Vec<Subscription> =

@@ -438,3 +438,13 @@ async fn search_becomes_the_filter_of_a_subscription() {
     let other = desk.get(As::Browser(&ada), "/events?q=a-word%20body.n%3D5").await.text();
     assert!(!other.contains("Use as subscription filter"), "a filter has no words");
 }
+
+/// If each request held a database session while it waited for a second one, they would block one another.
+#[tokio::test]
+async fn more_event_pages_than_database_sessions_load_concurrently() {
+    let (desk, ada) = open(&["push"]).await;
+    let pages = (0..32).map(|_| desk.get(As::Browser(&ada), "/events/alpha/1"));
+    for page in futures_util::future::join_all(pages).await {
+        assert_eq!(page.status, 200, "{}", page.text());
+    }
+}
