@@ -95,7 +95,7 @@ pub async fn build(config: Config, addresses: &Addresses, seams: Seams) -> Resul
     }
     let live = Live::default();
     let state = State::new(Inner {
-        schemes: Schemes::of(&config),
+        schemes: Arc::new(Schemes::of(&config)),
         live: live.clone(),
         keyring,
         policy,

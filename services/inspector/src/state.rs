@@ -36,7 +36,7 @@ pub struct Inner {
     /// How long a request body may take to arrive.
     pub body_time: Duration,
     /// The verification schemes of the configured sources.
-    pub schemes: Schemes,
+    pub schemes: Arc<Schemes>,
     /// Ends the streams of open pages at shutdown.
     pub stopping: Shutdown,
     /// The runtime that owns the database connections and runs the handlers.

@@ -91,7 +91,7 @@ pub struct EventList {
 }
 
 /// Builds the filter from the query parameters. Pages and API use the same names.
-pub fn ask(query: &Pairs, limit: usize) -> Result<EventQuery, Error> {
+pub fn ask(call: &Call, query: &Pairs, limit: usize) -> Result<EventQuery, Error> {
     let text = query.text("q")?.unwrap_or_default();
     let mut search = Search::parse(&text).map_err(|why| Error::invalid(format!("q: {why}")))?;
     for name in ["type", "delivery_id"] {
@@ -109,6 +109,7 @@ pub fn ask(query: &Pairs, limit: usize) -> Result<EventQuery, Error> {
         from: query.since()?,
         to: query.moment("to")?,
         search,
+        schemes: call.state.schemes.clone(),
         push,
         behind: None,
         limit,
@@ -130,7 +131,7 @@ pub fn place_of(key: Option<(i128, String, i64)>) -> Result<Option<ListPosition>
 
 pub async fn list(call: Call) -> Result<Answer, Error> {
     let limit = usize::try_from(paging::limit(&call)?).unwrap_or_default();
-    let ask = EventQuery { behind: place_of(paging::cursor(&call)?)?, ..ask(&call.query, limit)? };
+    let ask = EventQuery { behind: place_of(paging::cursor(&call)?)?, ..ask(&call, &call.query, limit)? };
     let page = list_events(&*call.reader().await?, &call.who.sight(), &ask).await?;
     let next = page.next.as_ref().map(|position| paging::link(&call, &key_of(position)));
     let events = page.rows.into_iter().map(|(row, push)| summary(&call, &row, push)).collect();

@@ -55,7 +55,7 @@ const MAX_FOLLOWED: usize = 100;
 pub type Show = fn(&Call, &EventRow, &PushState) -> String;
 
 pub async fn live(call: Call) -> Result<Answer, Error> {
-    let ask = ask(&call.query, 0)?;
+    let ask = ask(&call, &call.query, 0)?;
     let show = |call: &Call, row: &EventRow, push: &PushState| {
         serde_json::to_string(&summary(call, row, push.clone())).unwrap_or_default()
     };
@@ -260,7 +260,7 @@ impl Reader {
         let db = self.call.state.session().await?;
         let day = Day::of(row.received_at);
         let found = events::show_of(&db, &row.source, row.sequence, day, MAX_INDEXED_BODY).await?;
-        Ok(found.is_some_and(|(event, _)| ask.search.matches(&filtered(&event))))
+        Ok(found.is_some_and(|(event, _)| ask.matches(&row.source, filtered(&event))))
     }
 
     /// Messages for events whose deliveries have changed. If the database does not respond, the next check catches up.

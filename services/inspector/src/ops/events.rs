@@ -3,6 +3,7 @@
 
 use super::lookup;
 use crate::error::Error;
+use crate::schemes::Schemes;
 use crate::search::Search;
 use crate::store::days::{self, MAX_DAYS};
 use crate::store::events::{self, DayFilter, EventRow, ListPosition, PushState};
@@ -12,6 +13,7 @@ use hooks_core::day::Day;
 use hooks_core::db::Session;
 use hooks_core::event::decode_headers;
 use hooks_filter::Event;
+use std::sync::Arc;
 use time::{Date, Duration, OffsetDateTime};
 
 /// Rows read for one filtered page.
@@ -27,6 +29,8 @@ pub struct EventQuery {
     pub from: Option<OffsetDateTime>,
     pub to: Option<OffsetDateTime>,
     pub search: Search,
+    /// Names the credentials that the search must not see.
+    pub schemes: Arc<Schemes>,
     /// `delivered`, `failed`, `pending` or `none`.
     pub push: Option<String>,
     pub behind: Option<ListPosition>,
@@ -34,6 +38,15 @@ pub struct EventQuery {
 }
 
 impl EventQuery {
+    /// Applies the search's filter to the event with its credentials masked. Otherwise `query.key^=a` would reveal a key,
+    /// one character at a time.
+    pub fn matches(&self, source: &str, event: Event<'_>) -> bool {
+        let target = self.schemes.shown_target(source, event.target);
+        let shown = event.headers.iter().map(|header| self.schemes.shown(source, header));
+        let headers: Vec<_> = shown.map(|(name, value)| (name.into_bytes(), value.into_bytes())).collect();
+        self.search.matches(&Event { target: target.as_bytes(), headers: &headers, ..event })
+    }
+
     pub fn covers(&self, source: &str) -> bool {
         match &self.source {
             Some(wanted) => wanted == source,
@@ -203,6 +216,6 @@ impl Reader<'_> {
             headers: &decode_headers(&hit.headers),
             body: hit.body.clone(),
         };
-        self.ask.search.has_words(&known) && self.ask.search.matches(&event)
+        self.ask.search.has_words(&known) && self.ask.matches(&row.source, event)
     }
 }

@@ -4,6 +4,7 @@ use super::push::subscriptions::Subscription;
 use crate::error::Error;
 use crate::http::Call;
 use crate::moment::Moment;
+use crate::search::filtered;
 use crate::store::{days, events};
 use hooks_core::event::Event;
 use hooks_filter::{Document, Exclusion, Filter};
@@ -21,26 +22,15 @@ const MAX_BYTES: usize = 32 << 20;
 const BATCH: i64 = 100;
 const MAX_EXAMPLES: usize = 2;
 
-/// The event as filters see it.
-fn document_of(event: &Event) -> Document {
-    Document::event(&hooks_filter::Event {
-        event_type: event.event_type.as_deref(),
-        method: &event.method,
-        target: &event.target,
-        headers: &event.headers,
-        body: event.body.clone(),
-    })
-}
-
 /// The subscriptions whose filter excludes the event, by id, each with the condition that does.
 pub async fn exclusions(event: Event, all: &[Subscription]) -> HashMap<String, Exclusion> {
-    let filtered = all.iter().filter_map(|one| Some((one.id.clone(), one.settings.r#where.clone()?)));
-    let filtered: Vec<_> = filtered.collect();
+    let filters = all.iter().filter_map(|one| Some((one.id.clone(), one.settings.r#where.clone()?)));
+    let filters: Vec<_> = filters.collect();
     // Parsing a large body takes a while, which must not hold up other requests.
     let applied = tokio::task::spawn_blocking(move || {
-        let document = document_of(&event);
+        let document = Document::event(&filtered(&event));
         let explain = |filter| Filter::try_from(&filter).ok()?.explain(&document);
-        filtered.into_iter().filter_map(|(id, filter)| Some((id, explain(filter)?))).collect()
+        filters.into_iter().filter_map(|(id, filter)| Some((id, explain(filter)?))).collect()
     });
     applied.await.expect("filters do not panic")
 }
@@ -77,7 +67,7 @@ pub struct ExcludedBy {
 impl Trial {
     fn add(&mut self, filter: &Filter, event: &Event) {
         self.checked += 1;
-        let examples = match filter.explain(&document_of(event)) {
+        let examples = match filter.explain(&Document::event(&filtered(event))) {
             None => {
                 self.matching += 1;
                 &mut self.examples

@@ -74,7 +74,7 @@ async fn neighbours(call: &Call, event: &Event) -> Result<Markup, Error> {
         } }
     };
     // Without a valid filter, the neighbours are those of the whole list.
-    let ask = events::filter_of(&call.query, 1).unwrap_or_default();
+    let ask = events::filter_of(call, &call.query, 1).unwrap_or_default();
     Ok(html! { nav.neighbours aria-label="Neighbouring events" {
         (link(newer(&db, &sight, &ask, &at).await?, "k", "‹ Newer"))
         (link(older(&db, &sight, &ask, &at).await?, "j", "Older ›"))

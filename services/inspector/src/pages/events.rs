@@ -34,7 +34,7 @@ pub async fn list(call: Call) -> Result<Answer, Error> {
     let mut heads = heads(&db).await?;
     heads.retain(|head| sight.covers(&head.source));
     let query = call.query.only(&EVENT_FILTERS);
-    let (found, complaint) = match filter_of(&query, ROWS) {
+    let (found, complaint) = match filter_of(&call, &query, ROWS) {
         Ok(asked) => {
             let asked = EventQuery { behind: place_of(paging::cursor(&call)?)?, ..asked };
             (Some(read(&db, &sight, &asked).await?), None)
@@ -86,8 +86,8 @@ fn searched_back_to(page: &FoundEvents) -> Markup {
 }
 
 /// The filter of the list. The relay's own events are hidden among those of providers.
-pub fn filter_of(query: &Pairs, limit: usize) -> Result<EventQuery, Error> {
-    Ok(EventQuery { without_system: true, ..ask(&query.only(&EVENT_FILTERS), limit)? })
+pub fn filter_of(call: &Call, query: &Pairs, limit: usize) -> Result<EventQuery, Error> {
+    Ok(EventQuery { without_system: true, ..ask(call, &query.only(&EVENT_FILTERS), limit)? })
 }
 
 fn nothing(call: &Call, sources: &[&str], more: bool) -> Markup {
@@ -246,6 +246,6 @@ pub async fn live(call: Call) -> Result<Answer, Error> {
         let query = call.query.only(&EVENT_FILTERS).to_string();
         serde_json::json!({"row": row(event, push, &query).into_string()}).to_string()
     };
-    let ask = filter_of(&call.query, 0)?;
+    let ask = filter_of(&call, &call.query, 0)?;
     stream_events(call, ask, show).await
 }

@@ -83,14 +83,13 @@ pub fn search_for(path: &str, value: &str) -> Option<String> {
     (name == path && read.text == value && !text.contains(char::is_control)).then_some(text)
 }
 
-/// The terms of all events that match the condition. Only `=` looks for a value. For the other operators, the field must
-/// exist.
+/// The terms of all events that match the condition. Only `=` and `?` use the index, which lacks the end of a long body.
 fn terms_of(part: &Part) -> Vec<Term> {
     let Part::Field { path, test, .. } = part else { return Vec::new() };
     let value = match test {
-        Test::Exists(false) => return Vec::new(),
         Test::Exists(true) => None,
-        Test::Compare(operator, value) => (*operator == Operator::Equal).then_some(value.text.as_str()),
+        Test::Compare(Operator::Equal, value) => Some(value.text.as_str()),
+        _ => return Vec::new(),
     };
     match (path[0].as_str(), &path[1..]) {
         ("body", names) => vec![of_value(&names.join("."), value)],

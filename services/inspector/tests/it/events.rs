@@ -310,3 +310,28 @@ async fn sources_listeners_and_overview_are_reported() {
     let overview = desk.get(As::Token(&admin), "/api/overview?span=day").await.json();
     assert_eq!((&overview["sources"], &overview["pending"]), (&json!(3), &json!(0)));
 }
+
+#[tokio::test]
+async fn search_does_not_reveal_credentials() {
+    let desk = Desk::open().await;
+    let member = desk.person("member", "mem@example.com", &["alpha"]).await;
+    let headers = [("X-One", "shown"), ("Authorization", "Basic c2VjcmV0")];
+    desk.store("alpha", "1 hour", &[Stored { headers: &headers, ..Stored::default() }]).await;
+    for (search, found) in [
+        ("query.n*=0", 1),
+        ("query.token*=s3", 0),
+        ("headers.x-one*=sh", 1),
+        ("headers.authorization*=c2", 0),
+    ] {
+        let list = desk.get(As::Browser(&member), &format!("/api/events?q={search}")).await;
+        assert_eq!(sequences(&list.json()).len(), found, "{search}");
+    }
+}
+
+#[tokio::test]
+async fn comparison_finds_fields_that_the_index_has_no_room_for() {
+    let desk = Desk::open().await;
+    let body = json!({"lines": (0..500).collect::<Vec<_>>(), "total": 7}).to_string();
+    desk.store("alpha", "1 hour", &[Stored { body: body.as_bytes(), ..Stored::default() }]).await;
+    assert_eq!(all(&desk, &desk.admin_token().await, "/api/events?q=total%3E5").await.len(), 1);
+}

@@ -222,3 +222,16 @@ async fn shutdown_ends_live_streams_cleanly() {
     let ((), end) = tokio::join!(running.stop(), open.recv_chunk());
     assert_eq!(end.expect("a clean end"), b"");
 }
+
+#[tokio::test]
+async fn live_filter_does_not_reveal_credentials() {
+    let desk = Desk::open().await;
+    let member = desk.person("member", "mem@example.com", &["alpha"]).await;
+    desk.store("alpha", "2 minutes", &[Stored::default()]).await;
+    let mut open = listen(&desk, &member, "/events/live?q=headers.authorization!=guess").await;
+    let right = Stored { kind: Some("right"), headers: &[("Authorization", "guess")], ..Stored::default() };
+    let wrong = Stored { kind: Some("wrong"), headers: &[("Authorization", "other")], ..right };
+    desk.store("alpha", "1 minute", &[right, wrong]).await;
+    let received = message(&mut open, Duration::from_secs(20)).await.expect("an event");
+    assert!(received.contains(">right<"), "{received}");
+}
