@@ -4,7 +4,6 @@ use crate::document::Document;
 use crate::fault::Faults;
 use crate::json::{Json, Node};
 use crate::short::Search;
-use serde::{Serialize, Serializer};
 use std::fmt;
 use std::hash::{Hash, Hasher};
 use std::str::FromStr;
@@ -112,8 +111,7 @@ impl FromStr for Filter {
     }
 }
 
-/// From a configuration file or a request: an object, or a string in the short form. `Value` rounds integers of more than 64
-/// bits; [`Filter::parse`] does not.
+/// From the settings of a subscription: an object, or a string with JSON or the short form.
 impl TryFrom<&serde_json::Value> for Filter {
     type Error = Faults;
 
@@ -122,21 +120,6 @@ impl TryFrom<&serde_json::Value> for Filter {
             serde_json::Value::String(text) => Self::read(text),
             value => Self::parse(&value.to_string()),
         }
-    }
-}
-
-/// What is wrong with a filter from a configuration file or a request, as paths and problems.
-pub fn check(filter: &serde_json::Value) -> Vec<(String, String)> {
-    let faults = Filter::try_from(filter).err().map(|faults| faults.0).unwrap_or_default();
-    faults.into_iter().map(|fault| (fault.path, fault.problem)).collect()
-}
-
-/// As a JSON object.
-impl Serialize for Filter {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let json: Box<serde_json::value::RawValue> =
-            serde_json::from_str(&self.text).map_err(serde::ser::Error::custom)?;
-        json.serialize(serializer)
     }
 }
 

@@ -9,12 +9,14 @@ mod index;
 mod json;
 mod number;
 mod scalar;
+mod setting;
 mod short;
 
 pub use document::{Document, Event, NotJson};
 pub use fault::{Fault, Faults};
-pub use filter::{Exclusion, Filter, check};
+pub use filter::{Exclusion, Filter};
 pub use index::Index;
+pub use setting::{check, setting};
 pub use short::{Operator, Search, SearchFault, Term, Test, Value};
 
 #[cfg(test)]

@@ -199,3 +199,15 @@ async fn signing_secrets_are_encrypted_with_a_new_key() {
     assert_says(&reencrypt(new).await, 0, &["0 encrypted again"]);
     assert_says(&reencrypt(KEYS).await, 1, &["cannot be read"]);
 }
+
+#[tokio::test]
+async fn stored_filter_keeps_every_digit() {
+    let desk = Operators::start("").await;
+    let receiver = Receiver::start().await;
+    let filter = r#"{"body": {"id": {"$in": [100000000000000000000001, 1e999]}}}"#;
+    desk.add("one", &receiver.url("/"), &["--where", filter, "--ordered"]).await;
+    let wanted = br#"{"id":100000000000000000000001}"#;
+    desk.relay.store("rounded", br#"{"id":100000000000000000000000}"#).await;
+    desk.relay.store("exact", wanted).await;
+    assert_eq!(receiver.wait_for(1, PATIENCE).await[0].body[..], wanted[..]);
+}

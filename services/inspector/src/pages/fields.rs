@@ -96,8 +96,7 @@ pub fn filter_text(filter: &Value) -> String {
 
 /// A filter that was entered in a form. Without a filter, null.
 pub fn read_filter(text: &str) -> Value {
-    let json = text.trim_start().starts_with('{').then(|| serde_json::from_str(text).ok()).flatten();
-    json.unwrap_or_else(|| if text.trim().is_empty() { Value::Null } else { text.trim().into() })
+    if text.trim().is_empty() { Value::Null } else { hooks_filter::setting(text) }
 }
 
 pub fn filter_field(value: &str) -> Markup {

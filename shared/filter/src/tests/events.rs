@@ -114,7 +114,6 @@ fn filter_is_written_as_compact_json() {
     let filter = Filter::parse(text).expect("a filter");
     let compact = r#"{"type":["a b",12345678901234567890123],"body":{"\u00e9":{}}}"#;
     assert_eq!(filter.to_string(), compact);
-    assert_eq!(serde_json::to_string(&filter).expect("JSON"), compact);
     assert_eq!(Filter::parse(compact).expect("a filter"), filter);
     let value = serde_json::json!({"type": {"$in": ["a"]}});
     assert_eq!(Filter::try_from(&value).expect("a filter").as_str(), value.to_string());

@@ -11,8 +11,8 @@ use serde_json::{Map, Value};
 pub struct Settings {
     /// Only matching events: 'type=push amount>=1000'
     ///
-    /// In the short form or as JSON. A changed filter applies to events from then on. `hooksctl filter try` shows which of
-    /// the last events match.
+    /// In the short form or as JSON. A changed filter applies to new events, and to those that the subscription has not
+    /// reached yet. `hooksctl filter try` shows which of the last events match.
     #[arg(long, value_parser = filter, value_name = "FILTER")]
     r#where: Option<Value>,
     /// Signature: hooks, standard_webhooks, stripe, …
@@ -66,11 +66,7 @@ pub struct Settings {
 
 /// Keeps the short form, which is easier to read in lists.
 fn filter(text: &str) -> Result<Value, Faults> {
-    let filter = Filter::read(text)?;
-    Ok(match text.trim_start().starts_with('{') {
-        true => serde_json::to_value(filter).expect("a filter is JSON"),
-        false => text.trim().into(),
-    })
+    Filter::read(text).map(|_| hooks_filter::setting(text))
 }
 
 fn retry(text: &str) -> Result<Value, Fault> {

@@ -1,0 +1,72 @@
+//! A filter in the settings of a subscription. Settings are a `Value`, which rounds long numbers and drops duplicate names.
+//! A filter in a string keeps both.
+
+use crate::filter::Filter;
+use crate::json::Json;
+use serde_json::Value;
+
+/// An `f64` holds this many decimal digits exactly.
+const EXACT_DIGITS: usize = 15;
+
+/// The setting for a filter that a user typed: an object if that changes nothing, otherwise the text.
+pub fn setting(text: &str) -> Value {
+    let is_exact = |value: &Value| {
+        let typed = Json::parse(text.to_owned().into()).ok().map(|json| json.root().to_string());
+        value.is_object() && typed == Some(value.to_string()) && rounded(value, "where").is_empty()
+    };
+    serde_json::from_str(text).ok().filter(is_exact).unwrap_or_else(|| text.trim().into())
+}
+
+/// What is wrong with a filter from a configuration file or a request, as paths and problems.
+pub fn check(filter: &Value) -> Vec<(String, String)> {
+    if let Err(faults) = Filter::try_from(filter) {
+        return faults.0.into_iter().map(|fault| (fault.path, fault.problem)).collect();
+    }
+    let problem = "has too many digits to be stored exactly; write the whole filter as a string";
+    rounded(filter, "where").into_iter().map(|path| (path, problem.to_owned())).collect()
+}
+
+/// The paths of the numbers that may have been rounded.
+fn rounded(value: &Value, path: &str) -> Vec<String> {
+    let is_long = |number: f64| number.to_string().bytes().filter(u8::is_ascii_digit).count() > EXACT_DIGITS;
+    match value {
+        Value::Number(number) if number.is_f64() && number.as_f64().is_some_and(is_long) => {
+            vec![path.to_owned()]
+        }
+        Value::Array(list) => {
+            list.iter().enumerate().flat_map(|(at, one)| rounded(one, &format!("{path}[{at}]"))).collect()
+        }
+        Value::Object(members) => {
+            members.iter().flat_map(|(name, one)| rounded(one, &format!("{path}.{name}"))).collect()
+        }
+        _ => Vec::new(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn long_numbers_are_kept_in_text_and_rejected_in_objects() {
+        for (number, fits) in [
+            ("18446744073709551615", true),
+            ("-19.99", true),
+            ("18446744073709551617", false),
+            ("0.9474497007074875", false),
+            ("1e+300", false),
+        ] {
+            let text = format!(r#"{{"body":[{number}]}}"#);
+            let typed = setting(&text);
+            assert_eq!((typed.is_object(), check(&typed)), (fits, Vec::new()), "{text}");
+            assert_eq!(Filter::try_from(&typed).expect("a filter").as_str(), text);
+            let faults = check(&serde_json::from_str(&text).expect("JSON"));
+            assert_eq!(faults.iter().any(|(path, _)| path == "where.body[0]"), !fits, "{text}");
+        }
+    }
+
+    #[test]
+    fn duplicate_name_is_reported() {
+        assert_eq!(check(&setting(r#"{"type": "a", "type": "b"}"#))[0].0, "where.type");
+    }
+}
