@@ -43,7 +43,7 @@ fn any_event(dice: &mut Dice) {
     let types = ["application/json", "application/x-www-form-urlencoded", "text/plain"];
     let content_type = dice.pick(&types).as_bytes().to_vec();
     let headers = [(b"Content-Type".to_vec(), content_type), (dice.bytes(8), dice.bytes(8))];
-    let (target, body) = (dice.bytes(20), bodies::any(dice));
+    let (target, body) = (dice.bytes(20), body(dice));
     let event =
         Event { event_type: None, method: "POST", target: &target, headers: &headers, body: body.into() };
     let document = Document::event(&event);
@@ -57,6 +57,17 @@ fn any_event(dice: &mut Dice) {
         assert_eq!(Filter::parse(filter.as_str()).as_ref(), Ok(&filter));
     }
     let _ = Search::parse(&dice.text(40));
+}
+
+/// Some bodies are nested 10,000 levels deep, and a few have 25 MB.
+fn body(dice: &mut Dice) -> Vec<u8> {
+    let (before, after) = match dice.below(1_000) {
+        0 => (format!(r#"{{"a":"{}","b":"#, "x".repeat(25_000_000)), "}".to_owned()),
+        1..10 => ("[".repeat(10_000), "]".repeat(10_000)),
+        10..20 => (r#"{"a":["#.repeat(5_000), "]}".repeat(5_000)),
+        _ => return bodies::any(dice),
+    };
+    [before.into_bytes(), bodies::any(dice), after.into_bytes()].concat()
 }
 
 fn condition(dice: &mut Dice, depth: usize) -> Value {

@@ -55,7 +55,8 @@ pub fn compile(text: &str, subject: Subject) -> Result<(Json, Condition), Faults
 #[derive(Debug, Default)]
 struct Compiler {
     faults: Vec<Fault>,
-    /// Literals and operators, without `$or`, `$and` and `$not`.
+    /// Literals and operators, without `$or`, `$and` and `$not`. `{}` and `[]` count, because each can cost a pass over the
+    /// body.
     conditions: usize,
 }
 
@@ -80,6 +81,7 @@ impl Compiler {
     }
 
     fn list(&mut self, node: Node<'_>, path: &str, subject: Subject) -> Vec<Condition> {
+        self.conditions += usize::from(node.elements().next().is_none());
         let elements = node.elements().enumerate();
         elements
             .map(|(number, element)| self.condition(element, &format!("{path}[{number}]"), subject))
@@ -106,6 +108,7 @@ impl Compiler {
             }
             names.push(name);
         }
+        self.conditions += usize::from(names.is_empty());
         if !tests.is_empty() {
             others.push(Condition::Value(tests));
         }
@@ -165,10 +168,9 @@ impl Compiler {
             }
         };
         Some(match name {
-            // Both `$in` and `$nin` with a string require a string.
             "$nin" if matches!(test, Test::Contains(_)) => {
-                let others = [test, Test::NotString].map(|test| Condition::Value(vec![test]));
-                Part::Condition(Condition::Not(Box::new(Condition::Any(others.into()))))
+                let lacks = Condition::Not(Box::new(Condition::Value(vec![test])));
+                Part::Condition(Condition::All(vec![Condition::Value(vec![Test::StringOrArray]), lacks]))
             }
             "$neq" | "$nin" => Part::Condition(Condition::Not(Box::new(Condition::Value(vec![test])))),
             _ => Part::Test(test),

@@ -33,8 +33,8 @@ pub enum Test {
     /// Sorted.
     OneOf(Vec<Scalar<'static>>),
     Contains(String),
-    /// Passes for everything but strings and arrays.
-    NotString,
+    /// What `$nin` with a string applies to.
+    StringOrArray,
     StartsWith(Vec<String>),
     EndsWith(Vec<String>),
 }
@@ -95,24 +95,13 @@ impl Condition {
         }
     }
 
-    /// Whether a missing member matches. Only `$exist` has an answer. All other conditions have none, and their negation
-    /// has none either: `{a: {$not: 1}}` requires an `a`.
-    fn matches_missing(&self) -> Option<bool> {
-        let all = |one, other| match (one, other) {
-            (Some(false), _) | (_, Some(false)) => Some(false),
-            (Some(true), Some(true)) => Some(true),
-            _ => None,
-        };
-        let not = |answer: Option<bool>| answer.map(|answer| !answer);
+    /// A missing member matches only `$exist: false`, so `{a: {$not: 1}}` requires an `a`.
+    fn matches_missing(&self) -> bool {
         match self {
-            Self::Value(_) | Self::Object(..) | Self::Array(_) => None,
-            Self::Exists(exists) => Some(!exists),
-            Self::Not(condition) => not(condition.matches_missing()),
-            Self::All(conditions) => conditions.iter().map(Self::matches_missing).reduce(all).flatten(),
-            Self::Any(conditions) => {
-                let answers = conditions.iter().map(|condition| not(condition.matches_missing()));
-                not(answers.reduce(all).flatten())
-            }
+            Self::Exists(exists) => !exists,
+            Self::All(conditions) => !conditions.is_empty() && conditions.iter().all(Self::matches_missing),
+            Self::Any(conditions) => conditions.iter().any(Self::matches_missing),
+            _ => false,
         }
     }
 }
@@ -121,7 +110,7 @@ impl Member {
     fn matches(&self, object: Value<'_>) -> bool {
         match object.member(&self.name) {
             Some(value) => self.condition.matches(value),
-            None => self.condition.matches_missing() == Some(true),
+            None => self.condition.matches_missing(),
         }
     }
 }
@@ -134,8 +123,7 @@ impl Test {
         }
         match (self, node.scalar()) {
             (Self::Order(is_wanted, operand), Some(scalar)) => scalar.order(operand).is_some_and(is_wanted),
-            (Self::NotString, Some(scalar)) => !matches!(scalar, Scalar::String(_)),
-            (Self::NotString, None) => !node.is_array(),
+            (Self::StringOrArray, scalar) => node.is_array() || matches!(scalar, Some(Scalar::String(_))),
             (Self::OneOf(list), Some(scalar)) => list.binary_search(&scalar).is_ok(),
             (Self::Contains(part), Some(Scalar::String(text))) => contains(&text, part.as_bytes()),
             (Self::StartsWith(list), Some(Scalar::String(text))) => {

@@ -113,7 +113,7 @@ impl Root {
             _ => String::new(),
         };
         let path = String::from_utf8_lossy(&event.target[..end]);
-        let query = fields(query).unwrap_or_default();
+        let query = fields(query, None).unwrap_or_default();
         let head = Head { event_type: event.event_type, method: event.method, path, query, headers };
         Self {
             head: to_json(&head).expect("an object of strings"),
@@ -135,6 +135,8 @@ impl Root {
 }
 
 fn read_body(content_type: &str, body: &Bytes) -> Body {
+    // Some .NET programs start with a byte order mark.
+    let body = &body.slice_ref(body.strip_prefix("\u{feff}".as_bytes()).unwrap_or(body));
     let is_form = content_type.starts_with("application/x-www-form-urlencoded");
     let first = body.trim_ascii_start().first();
     if first.is_none() {
@@ -146,7 +148,10 @@ fn read_body(content_type: &str, body: &Bytes) -> Body {
         return Body::Json(json);
     }
     if is_form {
-        return fields(body).and_then(|fields| to_json(&fields)).map_or(Body::Broken, Body::Json);
+        // GitHub and Slack send JSON in this field.
+        return fields(body, Some("payload"))
+            .and_then(|fields| to_json(&fields))
+            .map_or(Body::Broken, Body::Json);
     }
     if claims_json { Body::Broken } else { Body::Other }
 }
@@ -177,14 +182,13 @@ fn add<'a>(fields: &mut Fields<'a>, name: Cow<'a, str>, value: Field<'a>) {
 const MAX_FIELDS: usize = 10_000;
 
 /// The fields of a form or query. None if there are too many.
-fn fields(text: &[u8]) -> Option<Fields<'_>> {
+fn fields<'a>(text: &'a [u8], json_field: Option<&str>) -> Option<Fields<'a>> {
     let mut fields = Fields::new();
     for (number, (name, value)) in form_urlencoded::parse(text).enumerate() {
         if number == MAX_FIELDS {
             return None;
         }
-        // GitHub and Slack send JSON in this field.
-        let is_json = name == "payload" && value.trim_start().starts_with(['{', '[']);
+        let is_json = json_field == Some(&*name) && value.trim_start().starts_with(['{', '[']);
         let value = match serde_json::from_str::<&RawValue>(&value) {
             Ok(json) if is_json => Field::Json(json.to_owned()),
             _ => Field::Text(value),

@@ -203,6 +203,9 @@ impl<'a> Reader<'a> {
                     starts with an operator"
                 )));
             }
+            if word.starts_with('\'') {
+                return Err(self.fault("expected double quotes around the value"));
+            }
             self.at += word.len();
             return Ok(Value { text: word.to_owned(), quoted: false });
         };
@@ -231,6 +234,12 @@ impl<'a> Reader<'a> {
 
     fn field(&self, start: usize, name: &str, test: Test) -> Result<Term, SearchFault> {
         let fault = |problem: &str| Reader { text: self.text, at: start }.fault(problem);
+        // These would become part of a name that no event has.
+        if name.starts_with(['!', '(']) || name.ends_with('~') {
+            return Err(fault(
+                "expected a field and an operator, such as a!=b or a*=b; for groups, use JSON",
+            ));
+        }
         let path = path(name)
             .ok_or_else(|| fault("expected a field, such as type, headers.NAME or body.data.id"))?;
         let is_number = |value: &Value| !value.quoted && value.text.parse::<f64>().is_ok();

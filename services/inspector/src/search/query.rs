@@ -72,7 +72,8 @@ impl Search {
 
 /// The search for events that have this value. `path` is as in the short form. None if no search finds it.
 pub fn search_for(path: &str, value: &str) -> Option<String> {
-    let is_plain = !value.is_empty() && !value.contains(|c: char| c.is_whitespace() || c == '"');
+    let is_plain =
+        !value.is_empty() && !value.contains(|c: char| c.is_whitespace() || matches!(c, '"' | '\''));
     let quoted = || format!("\"{}\"", value.replace('\\', "\\\\").replace('"', "\\\""));
     let text = if is_plain { format!("{path}={value}") } else { format!("{path}={}", quoted()) };
     let parts = Short::parse(&text).ok()?.0;
@@ -169,6 +170,7 @@ mod tests {
             ("body.data.id", "ch_18", Some("body.data.id=ch_18")),
             ("body.items.name", "a and b", Some("body.items.name=\"a and b\"")),
             ("body.a", "", Some("body.a=\"\"")),
+            ("body.a", "'x", Some("body.a=\"'x\"")),
             ("body.a", "x=y", Some("body.a=x=y")),
             ("body.a", "5\"", Some("body.a=\"5\\\"\"")),
             ("body.\"a b\"", "1", Some("body.\"a b\"=1")),

@@ -14,7 +14,7 @@ fn missing_members_match_only_a_condition_that_asks_for_them() {
     let document = r#"{"b": null}"#;
     check(&[
         (document, r#"{"a": {"$exist": false}}"#, true),
-        (document, r#"{"a": {"$not": {"$exist": true}}}"#, true),
+        (document, r#"{"a": {"$not": {"$exist": true}}}"#, false),
         (document, r#"{"a": {"$not": {"$exist": false}}}"#, false),
         (document, r#"{"a": {"$or": [{"$exist": false}, 5]}}"#, true),
         (document, r#"{"a": {"$or": [{"$exist": true}, 5]}}"#, false),
@@ -114,6 +114,7 @@ fn values_have_strict_types() {
         (r#"{"a": 5}"#, r#"{"a": {"$nin": "4"}}"#, false),
         (r#"{"a": {}}"#, r#"{"a": {"$nin": "4"}}"#, false),
         (r#"{"a": []}"#, r#"{"a": {"$nin": "4"}}"#, true),
+        (r#"{"a": ["5", 4, null]}"#, r#"{"a": {"$nin": "4"}}"#, true),
         (r#"{"a": ["5"]}"#, r#"{"a": {"$nin": "4"}}"#, true),
         (r#"{"a": 5}"#, r#"{"a": {"$startsWith": "5"}}"#, false),
         (r#"{"a": "x"}"#, r#"{"a": {"$in": []}}"#, false),

@@ -42,7 +42,7 @@ fn events_have_all_members() {
     }
     for filter in [
         r#"{"type": "pull"}"#,
-        r#"{"query": {"payload": {}}, "type": "pull"}"#,
+        r#"{"query": {"payload": {}}}"#,
         r#"{"headers": {"x-tag": {"$neq": "b"}}}"#,
         r#"{"body": {"$exist": false}}"#,
     ] {
@@ -60,6 +60,11 @@ fn form_is_an_object_of_strings_with_a_parsed_payload() {
     // What `curl -d` sends.
     check(&event(&[FORM], r#"{"a": 1}"#), r#"{"body": {"a": 1}}"#, true);
     check(&event(&[FORM], "[a]=1"), r#"{"body": {"[a]": "1"}}"#, true);
+}
+
+#[test]
+fn byte_order_mark_is_ignored() {
+    check(&event(&[], "\u{feff}{\"a\": 1}"), r#"{"body": {"a": 1}}"#, true);
 }
 
 #[test]

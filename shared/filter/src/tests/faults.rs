@@ -61,6 +61,9 @@ fn limits_are_inclusive() {
         |count: usize| format!(r#"{{"$or":[{}]}}"#, vec![r#"{"type":{"$gt":"a"}}"#; count].join(","));
     assert!(Filter::parse(&operators(64)).is_ok());
     assert!(faults(&operators(65)).contains("65 conditions"));
+    for empty in ["{}", "[]", r#"{"$or":[]}"#] {
+        assert!(faults(&format!(r#"{{"body":[{}]}}"#, [empty; 65].join(","))).contains("65 conditions"));
+    }
 
     let nested = |levels: usize| format!(r#"{}1{}"#, r#"{"body":"#.repeat(levels), "}".repeat(levels));
     assert!(Filter::parse(&nested(16)).is_ok());
