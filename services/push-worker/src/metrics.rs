@@ -52,6 +52,8 @@ hooks_core::metrics! {
         attempts: Family<Label, Counter> = every_outcome();
         "Events that the filter of a subscription excluded"
         filtered_out: Family<SubscriptionLabel, Counter>;
+        "Bodies that a filter needed and could not parse"
+        broken_bodies: Counter;
         "Duration of attempts in seconds"
         attempt_seconds: Histogram = Histogram::new(exponential_buckets(0.001, 2.0, 16));
         "Seconds from the arrival of an event to the end of its first attempt"

@@ -365,8 +365,12 @@ impl Listener {
             self.checking.get_or_insert_with(|| self.hub.check_large(feed, entry, selector, selection));
             return None;
         }
-        let checks = &self.feed.metrics.filter_checks;
-        Some(entry.verdicts.check(selector, &selection, || document(&entry.message, None), checks))
+        Some(entry.verdicts.check(
+            selector,
+            &selection,
+            || document(&entry.message, None),
+            &self.feed.metrics,
+        ))
     }
 
     fn send(&self, entry: &Entry) -> Bytes {

@@ -32,6 +32,8 @@ hooks_core::metrics! {
         filtered: Family<SourceLabel, Counter>;
         "Checks of events against filters; listeners with equal filters share them"
         filter_checks: Family<SourceLabel, Counter>;
+        "Bodies that the filter of a stream needed and could not parse"
+        broken_bodies: Family<SourceLabel, Counter>;
         "Completed first drains"
         initial_drains: Family<SourceLabel, Counter>;
         "Replayed events"
@@ -65,6 +67,7 @@ pub struct SourceMetrics {
     pub skipped: Counter,
     pub filtered: Counter,
     pub filter_checks: Counter,
+    pub broken_bodies: Counter,
     pub initial_drains: Counter,
     pub replays: Counter,
     pub replays_missed: Counter,
@@ -98,6 +101,7 @@ impl SubscribeMetrics {
             skipped: self.skipped.get_or_create(&label).clone(),
             filtered: self.filtered.get_or_create(&label).clone(),
             filter_checks: self.filter_checks.get_or_create(&label).clone(),
+            broken_bodies: self.broken_bodies.get_or_create(&label).clone(),
             initial_drains: self.initial_drains.get_or_create(&label).clone(),
             replays: self.replays.get_or_create(&label).clone(),
             replays_missed: self.replays_missed.get_or_create(&label).clone(),

@@ -239,7 +239,10 @@ impl Filtering {
                 page
             }
         };
+        let broken = || page.events.iter().filter(|event| event.document.has_broken_body()).count() as u64;
+        let counted = broken();
         all.iter_mut().filter(|one| one.continues_in(&page)).for_each(|one| one.apply(&page));
+        self.context.metrics.broken_bodies.inc_by(broken() - counted);
         Ok(())
     }
 

@@ -244,6 +244,25 @@ async fn every_body_is_decided() {
     settle(&rig).await;
     assert_eq!(delivered(&rig, &with_id).await, BTreeSet::from([5, 6]));
     assert_eq!(delivered(&rig, &without).await, BTreeSet::from([1, 2, 3, 4]));
+    let metrics = get(worker.0.admin, "/metrics", &[]).await.text();
+    assert!(metrics.contains("hooks_push_broken_bodies_total 3\n"), "{metrics}");
+    worker.stop().await;
+}
+
+#[tokio::test]
+async fn subscription_that_matches_one_event_in_100_000_is_up_to_date() {
+    let rig = Rig::new().await;
+    let receiver = Receiver::start().await;
+    let id = subscribe(&rig, "one", &receiver.url("/"), json!("n=20001")).await;
+    let worker = rig.worker("").await;
+    // `n` starts at 1 in each batch.
+    for count in [19_999, 20_001, 20_000, 20_000, 20_000] {
+        rig.many_events(count).await;
+        settle(&rig).await;
+    }
+    assert_eq!(delivered(&rig, &id).await, BTreeSet::from([40_000]));
+    let shown = subscriptions::show(&rig.operator().await, &id).await.expect("a subscription");
+    assert_eq!((shown.behind, shown.open, shown.cursor), (0, 0, 100_000));
     worker.stop().await;
 }
 

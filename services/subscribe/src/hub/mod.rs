@@ -198,7 +198,7 @@ impl Hub {
             let check = move || {
                 let _turn = turn;
                 let document = || document(&entry.message, Some(body.into()));
-                entry.verdicts.check(&selector, &selection, document, &feed.metrics.filter_checks);
+                entry.verdicts.check(&selector, &selection, document, &feed.metrics);
             };
             let _ = tokio::task::spawn_blocking(check).await;
         })

@@ -1,8 +1,8 @@
 //! The filters of a source's listeners. Each event is checked once per distinct filter, whatever the number of
 //! listeners.
 
+use crate::metrics::SourceMetrics;
 use hooks_filter::{Document, Filter};
-use prometheus_client::metrics::counter::Counter;
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 
@@ -87,16 +87,17 @@ impl Verdicts {
         selector: &Selector,
         selection: &Selection,
         document: impl FnOnce() -> Document,
-        checks: &Counter,
+        metrics: &SourceMetrics,
     ) -> bool {
         let mut checked = lock(&self.0);
         let is_new = |selector: &&Arc<Selector>| selector.number >= checked.below;
         let new: Vec<_> = selection.selectors.iter().filter(is_new).collect();
         if !new.is_empty() {
             let document = document();
-            checks.inc_by(new.len() as u64);
+            metrics.filter_checks.inc_by(new.len() as u64);
             let matching = new.iter().filter(|selector| selector.filter.matches(&document));
             let matching: Vec<u64> = matching.map(|selector| selector.number).collect();
+            metrics.broken_bodies.inc_by(document.has_broken_body().into());
             // Without this, the numbers of filters that are no longer in use would add up.
             checked.matching.retain(|number| selection.selectors.iter().any(|one| one.number == *number));
             checked.matching.extend(matching);

@@ -150,6 +150,7 @@ async fn bodies_of_all_kinds_are_checked_live_and_from_the_log() {
     for stream in [&mut live, &mut from_log] {
         assert_eq!(next_events(stream, 5).await, [1, 3, 5, 7, 12]);
     }
+    assert!(relay.metric("hooks_subscribe_broken_bodies_total{source=\"render\"}").await >= 1.0);
     let listed = relay.get("/subscribe/render/events?where=body.last=1").await.json();
     let listed: Vec<_> =
         listed["events"].as_array().expect("events").iter().map(|e| &e["sequence"]).collect();
