@@ -19,7 +19,7 @@ const NGINX: &str = include_str!("../../../deploy/proxy/nginx.conf");
 struct Deployment {
     ingest: Service,
     subscribe: Service,
-    _db: TestDb,
+    db: TestDb,
     _config: ConfigFile,
 }
 
@@ -33,7 +33,7 @@ impl Deployment {
         let config = ConfigFile::write(&SOURCES.lines().filter(held).collect::<Vec<_>>().join("\n"));
         let ingest = start("ingest", &config, &db.url_for("ingest")).await;
         let subscribe = start("subscribe", &config, &db.url_for("subscribe")).await;
-        Self { ingest, subscribe, _db: db, _config: config }
+        Self { ingest, subscribe, db, _config: config }
     }
 }
 
@@ -108,6 +108,22 @@ async fn sources_of_two_deployments_have_one_address() {
     let mut sources: Vec<&str> = all.stdout.lines().filter_map(|line| line.split(' ').next()).collect();
     sources.sort_unstable();
     assert_eq!(sources, ["one", "three", "two"]);
+    // Real deployments have different tokens.
+    let other = format!("{}other", &TOKEN[..TOKEN.len() - 5]);
+    group.db.execute("update tokens set secret_hash = sha256($1)", &[&other.as_bytes()]).await;
+    let tail_all = async |tokens: &str| {
+        run(
+            "hooksctl",
+            &["tail", "--all", "-n", "2"],
+            &[env[0], env[1], ("HOOKS_SOURCE_TOKENS", tokens)],
+            b"",
+        )
+        .await
+    };
+    let both = tail_all(&format!("two={other}")).await.expect_success().stdout;
+    assert!(both.contains("one seq=1") && both.contains("two seq=1"), "{both}");
+    let error = tail_all(&other).await.stderr;
+    assert!(error.contains("expected SOURCE=TOKEN") && !error.contains(&other), "{error}");
     // This path names no source, so it leads to the first deployment.
     let bearer = format!("Bearer {TOKEN}");
     let listed = exchange(address, &request("GET", "/subscribe", &[("Authorization", &bearer)], b"")).await;

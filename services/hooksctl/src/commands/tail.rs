@@ -13,6 +13,7 @@ use crate::ranges::Ranges;
 use crate::stream::{BodyOf, Comment, Connected, Item, Message, Queue, ReaderOptions};
 use anyhow::Result;
 use futures_util::stream::{self, BoxStream, Stream, StreamExt as _, select_all};
+use hooks_core::Secret;
 use hooks_push::settings::Start;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -31,7 +32,8 @@ const COLUMNS: [Column; 5] = [
 /// Print events as they arrive
 ///
 /// Begins with the stored events, except those older than the source's skew window: `hooksctl events list` has them all.
-/// Several sources have one connection each.
+/// Several sources have one connection each. Sources of another deployment need its token: set
+/// HOOKS_SOURCE_TOKENS=SOURCE=TOKEN,… and --all follows them, too.
 ///
 /// Talks to: the subscribe service.
 #[derive(Debug, clap::Args)]
@@ -61,7 +63,12 @@ pub struct Args {
 
 pub async fn run(global: &Global, args: Args) -> Result<()> {
     let endpoint = global.subscribe()?;
-    let mut sources = if args.all { endpoint.sources().await? } else { args.sources };
+    let tokens = source_tokens()?;
+    let mut sources = if args.all {
+        [endpoint.sources().await?, tokens.keys().cloned().collect()].concat()
+    } else {
+        args.sources
+    };
     sources.sort_unstable();
     sources.dedup();
     if sources.len() > 1 && matches!(args.since, Start::After(1..)) {
@@ -71,7 +78,9 @@ pub async fn run(global: &Global, args: Args) -> Result<()> {
     }
     let columns = (stdout_is_terminal() && !global.json).then(|| Columns::new(&COLUMNS));
     let options = |source: &String| ReaderOptions {
-        endpoint: endpoint.clone(),
+        endpoint: tokens
+            .get(source)
+            .map_or_else(|| endpoint.clone(), |token| endpoint.with_token(token.clone())),
         source: source.clone(),
         filter: args.matching.filter.clone(),
         include_stale: false,
@@ -87,6 +96,17 @@ pub async fn run(global: &Global, args: Args) -> Result<()> {
         tail.screen.note(&format!("last event: {source}/{last}"));
     }
     done
+}
+
+/// Tokens by source. Deployments behind one address do not share their tokens.
+fn source_tokens() -> Result<BTreeMap<String, Secret>, Usage> {
+    let read = |pair: &str| match pair.trim().split_once('=') {
+        Some((source, token)) if hooks_core::name::check(source).is_ok() && !token.is_empty() => {
+            Ok((source.to_owned(), Secret::from(token)))
+        }
+        _ => Err(Usage("HOOKS_SOURCE_TOKENS: expected SOURCE=TOKEN; separate several with commas".into())),
+    };
+    std::env::var("HOOKS_SOURCE_TOKENS").unwrap_or_default().split_terminator(',').map(read).collect()
 }
 
 /// What arrives from one source. It reconnects by itself.
