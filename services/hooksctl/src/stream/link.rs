@@ -64,8 +64,9 @@ impl Link {
             .header(reqwest::header::ACCEPT, "text/event-stream")
             .header(reqwest::header::CACHE_CONTROL, "no-cache");
         if let Some(filter) = filter {
-            // It can be too long for a URL.
-            request = request.header("x-hooks-where", filter.as_str().as_bytes());
+            // It can be too long for a URL. JSON allows the character DEL, but headers do not.
+            request =
+                request.header("x-hooks-where", filter.as_str().replace('\x7f', "\\u007f").into_bytes());
         }
         let answer = match tokio::time::timeout(HEAD_LIMIT, request.send()).await {
             Ok(answer) => answer.map_err(|error| unreachable(endpoint, &error))?,

@@ -95,6 +95,15 @@ async fn filters_route_events_to_subscriptions() {
     let tried = desk.run(&["filter", "try", "demo", "--where", "amount>=1000"]).await.expect_success().stdout;
     let excluded = "2 excluded by body.amount: {\"$gte\":1000}: demo/3, demo/1\n";
     assert_eq!(tried, format!("1 of the last 3 events match: demo/2\n{excluded}"));
+    let printed = desk.json(&["filter", "try", "demo", "--where", "type=a", "--print-where"]).await;
+    assert_eq!(printed, [json!({"type": "a"})]);
+    let busy = "select count(*) from deliveries where state <> 'delivered'";
+    hooks_testkit::until(PATIENCE, "the results", async || {
+        desk.relay.db.query_one(busy, &[]).await.get::<_, i64>(0) == 0
+    })
+    .await;
+    let replayed = desk.run(&["replay", "demo/1", "--subscription", "all"]).await;
+    assert_says(&replayed, 0, &["excludes demo/1", "to all matching subscriptions"]);
     let newest = desk.json(&["filter", "try", "demo", "--where", "amount=7", "--last", "1"]).await.remove(0);
     assert_eq!((&newest["checked"], &newest["matching"]), (&json!(1), &json!(1)));
     let nosuch = desk.run(&["filter", "try", "nosuch", "--where", "amount=7"]).await;

@@ -22,9 +22,15 @@ pub struct Args {
     /// How many events to check, up to 1000
     #[arg(long, default_value_t = 500, value_parser = clap::value_parser!(i64).range(1..=1000), value_name = "N")]
     last: i64,
+    /// Only print the filter as JSON
+    #[arg(long)]
+    print_where: bool,
 }
 
 pub async fn run(global: &Global, args: Args) -> Result<()> {
+    if args.print_where {
+        return line(args.filter.as_str());
+    }
     let inspector = global.inspector()?;
     let mut url = inspector.url(&["api", "sources", &args.source, "filter"]);
     url.query_pairs_mut()

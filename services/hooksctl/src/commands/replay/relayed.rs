@@ -164,7 +164,7 @@ fn report_listeners(source: &str, sent: &Ranges, listeners: usize) {
 fn report_deliveries(args: &Args, sent: &Ranges) {
     let source = &args.selection.source;
     let names = args.subscription.join(", ");
-    let names = if names == "all" { "all subscriptions" } else { &names };
+    let names = if names == "all" { "all matching subscriptions" } else { &names };
     done(&format!("{source}/{sent} is being delivered to {names}"));
     let show = match sent.count() {
         1 => format!("hooksctl deliveries show {source}/{sent}"),
