@@ -1,9 +1,9 @@
 //! Reads a filter and reports everything that is wrong with it.
 
-use crate::condition::{Condition, Member, Test};
+use crate::condition::{Condition, Literal, Member, Test};
 use crate::fault::{Fault, Faults};
 use crate::json::{Json, Node};
-use crate::scalar::{Literal, Scalar};
+use crate::scalar::Scalar;
 use bytes::Bytes;
 use std::cmp::Ordering;
 

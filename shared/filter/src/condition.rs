@@ -1,8 +1,9 @@
 //! A compiled filter and its evaluation. The filter's depth is limited, and so is the recursion here.
 
-use crate::document::Root;
+use crate::document::Value;
 use crate::json::Node;
-use crate::scalar::{Literal, Scalar};
+use crate::scalar::Scalar;
+use std::borrow::Cow;
 use std::cmp::Ordering;
 
 #[derive(Debug, Clone)]
@@ -37,40 +38,6 @@ pub enum Test {
     StringOrArray,
     StartsWith(Vec<String>),
     EndsWith(Vec<String>),
-}
-
-/// What a condition applies to.
-#[derive(Debug, Clone, Copy)]
-pub enum Value<'a> {
-    /// An event as a whole: an object whose body is parsed only if a condition needs it.
-    Event(&'a Root),
-    Json(Node<'a>),
-}
-
-impl<'a> Value<'a> {
-    pub fn member(self, name: &str) -> Option<Value<'a>> {
-        match self {
-            Value::Event(event) => event.member(name),
-            Value::Json(node) => node.member(name),
-        }
-        .map(Value::Json)
-    }
-
-    /// The value and, if it is an array, its elements.
-    pub fn with_elements(self) -> impl Iterator<Item = Value<'a>> {
-        let (event, json) = match self {
-            Value::Event(_) => (Some(self), None),
-            Value::Json(node) => (None, Some(node.with_elements().map(Value::Json))),
-        };
-        event.into_iter().chain(json.into_iter().flatten())
-    }
-
-    pub fn is_object(self) -> bool {
-        match self {
-            Value::Event(_) => true,
-            Value::Json(node) => node.is_object(),
-        }
-    }
 }
 
 impl Condition {
@@ -139,4 +106,47 @@ impl Test {
 
 fn contains(text: &[u8], part: &[u8]) -> bool {
     memchr::memmem::find(text, part).is_some()
+}
+
+/// A value in a filter that a document's value must equal as a whole.
+#[derive(Debug, Clone)]
+pub enum Literal {
+    Scalar(Scalar<'static>),
+    Array(Vec<Literal>),
+    Object(Vec<(String, Literal)>),
+}
+
+impl Literal {
+    /// Recursive: filters are limited to 16 levels.
+    pub fn read(node: Node<'_>) -> Self {
+        match node.scalar() {
+            Some(scalar) => Self::Scalar(scalar.into_owned()),
+            None if node.is_array() => Self::Array(node.elements().map(Self::read).collect()),
+            None => {
+                let name = |name: Cow<'_, [u8]>| String::from_utf8_lossy(&name).into_owned();
+                Self::Object(node.members().map(|(given, value)| (name(given), Self::read(value))).collect())
+            }
+        }
+    }
+
+    /// Whether both are the same JSON. The order of members does not matter. An object that repeats a name equals none.
+    pub fn equals(&self, node: Node<'_>) -> bool {
+        match self {
+            Self::Scalar(scalar) => node.scalar().is_some_and(|value| value == *scalar),
+            Self::Array(literals) => {
+                let mut elements = node.elements();
+                node.is_array()
+                    && literals.iter().all(|literal| elements.next().is_some_and(|one| literal.equals(one)))
+                    && elements.next().is_none()
+            }
+            Self::Object(members) => {
+                let is_equal = |(name, literal): &(String, Self)| {
+                    node.member(name).is_some_and(|one| literal.equals(one))
+                };
+                node.is_object()
+                    && node.members().take(members.len() + 1).count() == members.len()
+                    && members.iter().all(is_equal)
+            }
+        }
+    }
 }

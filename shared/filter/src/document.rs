@@ -1,4 +1,3 @@
-use crate::condition::Value;
 use crate::json::{Json, Node};
 use bytes::Bytes;
 use serde::Serialize;
@@ -200,4 +199,38 @@ fn fields<'a>(text: &'a [u8], json_field: Option<&str>) -> Option<Fields<'a>> {
 
 fn to_json(value: &impl Serialize) -> Option<Json> {
     Json::parse(serde_json::to_vec(value).ok()?.into()).ok()
+}
+
+/// What a condition applies to.
+#[derive(Debug, Clone, Copy)]
+pub enum Value<'a> {
+    /// An event as a whole: an object whose body is parsed only if a condition needs it.
+    Event(&'a Root),
+    Json(Node<'a>),
+}
+
+impl<'a> Value<'a> {
+    pub fn member(self, name: &str) -> Option<Value<'a>> {
+        match self {
+            Value::Event(event) => event.member(name),
+            Value::Json(node) => node.member(name),
+        }
+        .map(Value::Json)
+    }
+
+    /// The value and, if it is an array, its elements.
+    pub fn with_elements(self) -> impl Iterator<Item = Value<'a>> {
+        let (event, json) = match self {
+            Value::Event(_) => (Some(self), None),
+            Value::Json(node) => (None, Some(node.with_elements().map(Value::Json))),
+        };
+        event.into_iter().chain(json.into_iter().flatten())
+    }
+
+    pub fn is_object(self) -> bool {
+        match self {
+            Value::Event(_) => true,
+            Value::Json(node) => node.is_object(),
+        }
+    }
 }

@@ -1,6 +1,6 @@
 use crate::compile::{Subject, compile};
-use crate::condition::{Condition, Value};
-use crate::document::Document;
+use crate::condition::Condition;
+use crate::document::{Document, Value};
 use crate::fault::Faults;
 use crate::json::{Json, Node};
 use crate::short::Search;
@@ -27,7 +27,8 @@ impl Filter {
         if text.trim_start().starts_with('{') {
             return Self::parse(text);
         }
-        Search::parse(text).map_err(|fault| Faults::one("where", fault.to_string()))?.to_filter()
+        let search = Search::parse(text).map_err(|fault| Faults::one("where", fault.to_string()))?;
+        Self::parse(&search.to_json()?)
     }
 
     /// A filter for [`Document::json`]. It may use any names and need not be an object.

@@ -1,18 +1,18 @@
-use crate::condition::{Condition, Test, Value};
-use crate::document::Document;
+use crate::condition::{Condition, Literal, Test};
+use crate::document::{Document, Value};
 use crate::filter::Filter;
-use crate::scalar::{Literal, Scalar};
+use crate::scalar::Scalar;
 use std::collections::{BTreeMap, HashMap};
 use std::sync::{Arc, Mutex, PoisonError};
 
 /// Finds the documents that a filter may match, for many filters and the same documents. Most filters need a certain value
 /// in a certain place, such as `type`. The index reads that place once for all of them.
 #[derive(Debug, Default)]
-pub struct Index(Mutex<HashMap<Vec<String>, Arc<Place>>>);
+pub struct Index(Mutex<HashMap<Vec<String>, Arc<PathIndex>>>);
 
 /// What the documents have in one place. Documents are numbered in their order.
 #[derive(Debug, Default)]
-struct Place {
+struct PathIndex {
     by_value: BTreeMap<Scalar<'static>, Vec<usize>>,
     /// Documents with more than [`MAX_VALUES`] there.
     unread: Vec<usize>,
@@ -37,7 +37,7 @@ impl Index {
         let Some(needed) = needed(filter.condition(), &[]) else { return (0..documents.len()).collect() };
         let mut places = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let place =
-            places.entry(needed.path).or_insert_with_key(|path| Arc::new(Place::read(path, documents)));
+            places.entry(needed.path).or_insert_with_key(|path| Arc::new(PathIndex::read(path, documents)));
         let place = place.clone();
         drop(places);
         let with_value = needed.values.iter().filter_map(|value| place.by_value.get(value)).flatten();
@@ -48,7 +48,7 @@ impl Index {
     }
 }
 
-impl Place {
+impl PathIndex {
     fn read<'a>(path: &[String], documents: impl Iterator<Item = &'a Document>) -> Self {
         let mut place = Self::default();
         for (number, document) in documents.enumerate() {

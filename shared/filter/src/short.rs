@@ -2,7 +2,6 @@
 
 use crate::compile::MAX_BYTES;
 use crate::fault::Faults;
-use crate::filter::Filter;
 use serde_json::value::RawValue;
 use std::fmt;
 
@@ -86,9 +85,9 @@ impl Search {
         Ok(Self(terms))
     }
 
-    /// The same conditions as a filter. Conditions on members of one object are joined, so that they apply to the same
+    /// The same conditions in JSON. Conditions on members of one object are joined, so that they apply to the same
     /// element if the event has a list.
-    pub fn to_filter(&self) -> Result<Filter, Faults> {
+    pub fn to_json(&self) -> Result<String, Faults> {
         let mut filter = Tree::Branch(Vec::new());
         let mut others = Vec::new();
         for term in &self.0 {
@@ -108,7 +107,7 @@ impl Search {
         }
         match self.0.is_empty() {
             true => Err(Faults::one("where", "is empty; expected a condition such as type=push")),
-            false => Filter::parse(&filter.to_string()),
+            false => Ok(filter.to_string()),
         }
     }
 }

@@ -26,7 +26,7 @@ impl Search {
         let (words, fields): (Vec<_>, Vec<_>) =
             parts.into_iter().partition(|part| matches!(part, Part::Word(_)));
         let terms = fields.iter().flat_map(terms_of).collect();
-        let filter = (!fields.is_empty()).then(|| Short(fields).to_filter()).transpose();
+        let filter = (!fields.is_empty()).then(|| Filter::parse(&Short(fields).to_json()?)).transpose();
         let filter = filter.map_err(|faults| faults.to_string())?;
         let search = Self { words: Vec::new(), filter, terms };
         Ok(words.into_iter().fold(search, |search, word| match word {
