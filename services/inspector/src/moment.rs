@@ -51,6 +51,11 @@ pub fn parse(text: &str) -> Result<OffsetDateTime, &'static str> {
     if (1970..=9999).contains(&at.year()) { Ok(at) } else { Err("must be in the years 1970 to 9999") }
 }
 
+impl From<OffsetDateTime> for Moment {
+    fn from(at: OffsetDateTime) -> Self {
+        Self(at)
+    }
+}
 #[cfg(test)]
 mod tests {
     use super::*;

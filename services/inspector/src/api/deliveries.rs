@@ -218,7 +218,7 @@ pub async fn run_retry(call: &Call, filter: &Filter, dry_run: bool) -> Result<Bu
     let db = acting(call).await?;
     let plan = match dry_run {
         true => deliveries::plan_retry(&db, filter).await?,
-        false => deliveries::retry_where(&db, &call.who.label(), filter, |_| {}).await?,
+        false => deliveries::retry_where(&db, &call.who.label(), filter).await?,
     };
     Ok(BulkPlan {
         count: plan.count,

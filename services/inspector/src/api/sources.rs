@@ -6,8 +6,9 @@ use crate::moment::Moment;
 use crate::ops::filter::{self, DEFAULT_EVENTS, MAX_EVENTS};
 use crate::ops::push::acting;
 use crate::store;
+use crate::store::listeners::Listener;
 use crate::store::samples::{self, Sample};
-use crate::store::sources::Head;
+use crate::store::sources::{Handshake, Head};
 use hooks_core::ExposeSecret as _;
 use hooks_core::captured;
 use hooks_core::db::Session;
@@ -17,7 +18,6 @@ use serde::Serialize;
 use std::collections::HashMap;
 use time::{Duration, OffsetDateTime};
 use utoipa::ToSchema;
-use uuid::Uuid;
 
 #[derive(Debug, Serialize, ToSchema)]
 pub struct Source {
@@ -132,15 +132,6 @@ pub async fn list(call: Call) -> Result<Answer, Error> {
     Ok(Answer::json(200, &SourceList { sources: visible(&call).await? }))
 }
 
-/// A provider's challenge to confirm the URL, and how it was answered.
-#[derive(Debug, Serialize, ToSchema)]
-pub struct Handshake {
-    pub at: Moment,
-    pub kind: String,
-    /// For example `answered`.
-    pub outcome: String,
-}
-
 #[derive(Debug, Serialize, ToSchema)]
 pub struct SourceDetail {
     #[serde(flatten)]
@@ -179,12 +170,7 @@ pub async fn find(call: &Call) -> Result<SourceDetail, Error> {
     let handshakes = store::sources::handshakes(&db, name).await?;
     let day_ago = OffsetDateTime::now_utc() - Duration::DAY;
     let taken = samples::read(&db, "sequence", Some(name), day_ago).await?;
-    let handshakes = handshakes.into_iter().map(|one| Handshake {
-        at: Moment(one.at),
-        kind: one.kind,
-        outcome: one.outcome,
-    });
-    Ok(SourceDetail { source, handshakes: handshakes.collect(), rate: rates(&taken) })
+    Ok(SourceDetail { source, handshakes, rate: rates(&taken) })
 }
 
 pub async fn show(call: Call) -> Result<Answer, Error> {
@@ -233,23 +219,6 @@ pub async fn renew_secret(call: Call) -> Result<Answer, Error> {
     Ok(Answer::json(200, &view))
 }
 
-/// A connected client that receives the events of a source.
-#[derive(Debug, Serialize, ToSchema)]
-pub struct Listener {
-    pub id: Uuid,
-    pub source: String,
-    pub token_id: Uuid,
-    pub token_name: Option<String>,
-    pub owner_email: Option<String>,
-    pub since: Moment,
-    /// Sequence up to which the listener has received events.
-    pub cursor: i64,
-    /// Events between `cursor` and the newest event.
-    pub behind: i64,
-    /// When the connection was last known to be open.
-    pub seen_at: Moment,
-}
-
 #[derive(Debug, Serialize, ToSchema)]
 pub struct ListenerList {
     pub listeners: Vec<Listener>,
@@ -259,19 +228,7 @@ pub struct ListenerList {
 pub async fn visible_listeners(call: &Call, source: Option<&str>) -> Result<Vec<Listener>, Error> {
     let sight = call.who.sight();
     let all = store::listeners::listeners(&*call.session().await?, source).await?;
-    let shown = all.into_iter().filter(|one| sight.covers(&one.source));
-    let view = shown.map(|one| Listener {
-        id: one.id,
-        source: one.source,
-        token_id: one.token_id,
-        token_name: one.token_name,
-        owner_email: one.owner_email,
-        since: Moment(one.since),
-        cursor: one.cursor,
-        behind: one.behind,
-        seen_at: Moment(one.seen_at),
-    });
-    Ok(view.collect())
+    Ok(all.into_iter().filter(|one| sight.covers(&one.source)).collect())
 }
 
 pub async fn listeners(call: Call) -> Result<Answer, Error> {

@@ -8,7 +8,6 @@ use crate::api::tokens::page as read_tokens;
 use crate::auth::password::NONE as NO_PASSWORD;
 use crate::error::Error;
 use crate::http::{Answer, Call, Pairs};
-use crate::ops::audit::{Entry, record};
 use crate::ops::{tokens, users};
 use crate::store;
 use crate::store::people::Person;
@@ -141,17 +140,9 @@ pub async fn password(call: Call) -> Result<Answer, Error> {
 }
 
 pub async fn end_session(call: Call) -> Result<Answer, Error> {
-    let id = call.uuid("id", "session")?;
-    let owner = person(&call)?.id;
-    let db = call.session().await?;
-    if !store::sessions::delete(&db, id, Some(owner)).await? {
-        return Err(Error::NotFound("session"));
-    }
-    record(&db, &call.who, &call.incoming.origin, Entry::new("session.delete", format!("session:{id}")))
-        .await?;
+    crate::api::me::end_session(call).await?;
     Ok(Answer::see("/me?done=ended"))
 }
-
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -86,7 +86,7 @@ impl Story {
     /// not known.
     pub fn targeted_listeners(&self) -> impl Iterator<Item = &Listener> {
         let event = &self.event;
-        self.listeners.iter().filter(|one| one.cursor < event.sequence || one.since <= event.received_at)
+        self.listeners.iter().filter(|one| one.cursor < event.sequence || one.since.0 <= event.received_at)
     }
 
     /// Seconds until the page refreshes the event's status.

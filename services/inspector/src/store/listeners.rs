@@ -1,6 +1,7 @@
 //! Connected listeners and running processes.
 
 use super::Result;
+use crate::moment::Moment;
 use hooks_core::db::{FromRow, Session};
 use serde::Serialize;
 use time::OffsetDateTime;
@@ -19,17 +20,23 @@ hooks_core::statements! {
          limit 500";
 }
 
-#[derive(Debug, FromRow)]
+/// A connected client that receives the events of a source.
+#[derive(Debug, Serialize, ToSchema, FromRow)]
 pub struct Listener {
     pub id: Uuid,
     pub source: String,
-    pub since: OffsetDateTime,
-    pub cursor: i64,
-    pub behind: i64,
-    pub seen_at: OffsetDateTime,
     pub token_id: Uuid,
     pub token_name: Option<String>,
     pub owner_email: Option<String>,
+    #[from_row(from = "OffsetDateTime")]
+    pub since: Moment,
+    /// Sequence up to which the listener has received events.
+    pub cursor: i64,
+    /// Events between `cursor` and the newest event.
+    pub behind: i64,
+    /// When the connection was last known to be open.
+    #[from_row(from = "OffsetDateTime")]
+    pub seen_at: Moment,
 }
 
 /// The listeners that are connected now, of one source or all.

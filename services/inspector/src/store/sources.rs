@@ -1,10 +1,13 @@
 //! Sources in the log, their handshakes and secrets received from providers.
 
 use super::Result;
+use crate::moment::Moment;
 use hooks_core::day::Day;
 use hooks_core::db::{FromRow, Session};
+use serde::Serialize;
 use std::collections::BTreeSet;
 use time::OffsetDateTime;
+use utoipa::ToSchema;
 
 hooks_core::statements! {
     HEADS = include_str!("sources_heads.sql");
@@ -45,11 +48,13 @@ pub async fn young(db: &Session, sources: &[String], since: OffsetDateTime) -> R
     Ok(young)
 }
 
-/// A provider's challenge that was answered.
-#[derive(Debug, FromRow)]
+/// A provider's challenge to confirm the URL, and how it was answered.
+#[derive(Debug, Serialize, ToSchema, FromRow)]
 pub struct Handshake {
-    pub at: OffsetDateTime,
+    #[from_row(from = "OffsetDateTime")]
+    pub at: Moment,
     pub kind: String,
+    /// For example `answered`.
     pub outcome: String,
 }
 

@@ -170,10 +170,8 @@ async fn bulk_replay_does_what_its_plan_shows() {
     assert_eq!(rig.count("failed").await, 10, "a plan changes nothing");
     let other = Filter { status: Some(500), ..filter.clone() };
     assert_eq!(deliveries::plan_retry(&operator, &other).await.expect("a plan").count, 0);
-    let mut seen = 0;
-    let done =
-        deliveries::retry_where(&operator, "tester", &filter, |so_far| seen = so_far).await.expect("done");
-    assert_eq!((done.count, seen, rig.count("pending").await), (10, 10, 10));
+    let done = deliveries::retry_where(&operator, "tester", &filter).await.expect("done");
+    assert_eq!((done.count, rig.count("pending").await), (10, 10));
     assert_eq!(rig.audited("deliveries").await, [("delivery.retry_many".to_owned(), 10)]);
 }
 

@@ -79,21 +79,14 @@ pub async fn plan_retry(session: &Session, filter: &Filter) -> Result<Plan, Oper
 }
 
 /// Replays every failed delivery that matches the filter, in batches. Each batch has its own audit row, so everything
-/// is audited even if the action breaks off. If nothing matches, there is one audit row, too. `progress` receives the
-/// number of deliveries replayed so far.
-pub async fn retry_where(
-    session: &Session,
-    actor: &str,
-    filter: &Filter,
-    mut progress: impl FnMut(i64) + Send,
-) -> Result<Plan, OperatorError> {
+/// is audited even if the action breaks off. If nothing matches, there is one audit row, too.
+pub async fn retry_where(session: &Session, actor: &str, filter: &Filter) -> Result<Plan, OperatorError> {
     let mut done = Plan::default();
     for row in session.rows(PLAN_RETRY, &filter.params()).await? {
         let one = Filter { subscription: row.get("subscription_id"), ..filter.clone() };
         let mut behind = Some(String::new());
         while let Some(id) = behind {
             behind = replay_batch(session, actor, &one, &id, &mut done).await?;
-            progress(done.count);
             notify_once(session, "!push").await;
         }
     }
