@@ -47,8 +47,8 @@ pub fn parse(text: &str) -> Result<OffsetDateTime, &'static str> {
     let at = OffsetDateTime::parse(text, &Rfc3339)
         .or_else(|_| PrimitiveDateTime::parse(text, CALENDAR).map(PrimitiveDateTime::assume_utc))
         .map_err(|_| "must be a time such as 2026-05-09T14:00:00Z")?
-        .to_offset(UtcOffset::UTC);
-    if (1970..=9999).contains(&at.year()) { Ok(at) } else { Err("must be in the years 1970 to 9999") }
+        .checked_to_offset(UtcOffset::UTC);
+    at.filter(|at| (1970..=9999).contains(&at.year())).ok_or("must be in the years 1970 to 9999")
 }
 
 impl From<OffsetDateTime> for Moment {
@@ -69,6 +69,7 @@ mod tests {
             (Moment(plain).to_string().as_str(), parse("2026-05-09T14:00:01").is_ok()),
             ("2026-05-09T14:00:00Z", true)
         );
+        assert!(parse("9999-12-31T23:59:59-01:00").is_err());
         assert!(parse("yesterday").is_err() && parse("1969-01-01T00:00:00Z").is_err());
     }
 }

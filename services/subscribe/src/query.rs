@@ -186,8 +186,8 @@ fn sequence(value: &str) -> Result<i64, &'static str> {
 fn timestamp(value: &str) -> Result<OffsetDateTime, &'static str> {
     let at = OffsetDateTime::parse(value, &Rfc3339)
         .map_err(|_| "is not a time: write one such as 2026-05-09T14:00:00Z")?
-        .to_offset(time::UtcOffset::UTC);
-    if (1970..=9999).contains(&at.year()) { Ok(at) } else { Err("lies outside the years 1970 to 9999") }
+        .checked_to_offset(time::UtcOffset::UTC);
+    at.filter(|at| (1970..=9999).contains(&at.year())).ok_or("lies outside the years 1970 to 9999")
 }
 
 fn text(value: &str) -> Result<String, &'static str> {
@@ -241,6 +241,11 @@ mod tests {
             query.next("render", 7),
             "/subscribe/render/events?limit=50&after=5&before=7&from=2026-05-09T12%3A00%3A00Z"
         );
+    }
+
+    #[test]
+    fn time_that_is_beyond_the_year_9999_in_utc_is_rejected() {
+        assert!(parse(&[("to", "9999-12-31T23:59:59-01:00")]).is_err());
     }
 
     #[test]
