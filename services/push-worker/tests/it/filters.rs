@@ -244,7 +244,7 @@ async fn every_body_is_decided() {
     settle(&rig).await;
     assert_eq!(delivered(&rig, &with_id).await, BTreeSet::from([5, 6]));
     assert_eq!(delivered(&rig, &without).await, BTreeSet::from([1, 2, 3, 4]));
-    let metrics = get(worker.0.admin, "/metrics", &[]).await.text();
+    let metrics = get(worker.0.skeleton.admin_address, "/metrics", &[]).await.text();
     assert!(metrics.contains("hooks_push_broken_bodies_total 3\n"), "{metrics}");
     worker.stop().await;
 }
