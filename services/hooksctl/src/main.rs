@@ -86,7 +86,15 @@ async fn main() -> ExitCode {
     // All TLS connections use this provider. Installing it fails only if there already is one.
     let _ = rustls::crypto::ring::default_provider().install_default();
     hooks_core::logging::start_at("hooksctl", log::LevelFilter::Warn);
-    let cli = Cli::parse();
+    let cli = match Cli::try_parse() {
+        Ok(cli) => cli,
+        // clap does not break the long explanations of invalid values.
+        Err(error) if error.kind() == clap::error::ErrorKind::ValueValidation => {
+            output::note(error.to_string().trim_end());
+            return ExitCode::from(2);
+        }
+        Err(error) => error.exit(),
+    };
     match run(cli).await {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {

@@ -1,6 +1,7 @@
 //! Signs requests as a provider does, with the scheme and secret of a source in `hooks.yaml` or with others.
 
 use crate::commands::{Failed, NotFound, Usage};
+use crate::output::with_commands;
 use crate::target::Target;
 use anyhow::Result;
 use hooks_core::Config;
@@ -27,6 +28,11 @@ pub fn read(path: &Path, name: &str) -> Result<Signing> {
         let names: Vec<&str> = config.sources.keys().map(String::as_str).collect();
         NotFound(format!("{} has no source `{name}`; it has {}", path.display(), names.join(", ")))
     })?;
+    if source.is_published() {
+        let what = format!("`{name}` has `verifier: publish`, so it has no secret to sign with");
+        let publish = format!("hooksctl publish {name} test '{{}}'");
+        return Err(Usage(with_commands(&what, &[("publish an event", &publish)])).into());
+    }
     let settings = Settings::read(&source.verification(&config));
     let compiled = Verifier::compile(&settings).map_err(|faults| faulty(path, name, &faults))?;
     let signer = Signer::of(&settings).map_err(|faults| match faults.as_slice() {

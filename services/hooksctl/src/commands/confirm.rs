@@ -16,7 +16,7 @@ pub fn confirm(yes: bool, question: &str) -> Result<()> {
             note("nothing was done");
             Err(Refused("not confirmed".to_owned()).into())
         }
-        None => Err(Usage("nothing was done: say --yes to do it".to_owned()).into()),
+        None => Err(Usage("nothing was done: add --yes to confirm".to_owned()).into()),
     }
 }
 

@@ -3,13 +3,14 @@
 use super::{Failed, Usage};
 use crate::interrupt::unless_interrupted;
 use crate::options::Global;
-use crate::output::{Colour, Paint, clock_of, line, note, printable, size};
+use crate::output::{Colour, Paint, clock_of, line, note, printable, size, stdout_is_terminal, width_of};
 use actix_web::http::StatusCode;
 use actix_web::{App, HttpRequest, HttpResponse, HttpServer, web};
 use anyhow::Result;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
+use console::{Term, measure_text_width};
 use serde_json::{Value, json};
 use std::net::{Ipv4Addr, Ipv6Addr, TcpListener};
 use time::OffsetDateTime;
@@ -116,8 +117,25 @@ fn show(one: &Received) -> Result<()> {
     ))?;
     let Ok(text) = std::str::from_utf8(&one.body) else { return line("          (not text)") };
     let shown: String = text.chars().take(SHOWN).collect();
-    shown.lines().try_for_each(|text| line(&format!("          {}", printable(text))))?;
+    shown.lines().try_for_each(|text| line(&indented(&printable(text))))?;
     if shown.len() < text.len() { line("          …") } else { Ok(()) }
+}
+
+/// A line of a body, below its request. On a terminal it continues in further lines, so that nothing is cut.
+fn indented(text: &str) -> String {
+    const INDENT: &str = "          ";
+    let width = if stdout_is_terminal() { width_of(&Term::stdout()) } else { usize::MAX };
+    let (mut lines, mut used) = (INDENT.to_owned(), INDENT.len());
+    for letter in text.chars() {
+        let more = measure_text_width(letter.encode_utf8(&mut [0; 4]));
+        if used + more > width {
+            lines.extend(["\n", INDENT]);
+            used = INDENT.len();
+        }
+        lines.push(letter);
+        used += more;
+    }
+    lines
 }
 
 fn as_json(one: &Received) -> Value {

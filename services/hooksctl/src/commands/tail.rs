@@ -23,7 +23,7 @@ const SHOWN: usize = 80;
 
 const COLUMNS: [Column; 5] = [
     Column::left("Time"),
-    Column::left("Event"),
+    Column::left("Event").at_most(20),
     Column::left("Type").at_least(14),
     Column::right("Size").at_least(5),
     Column::left("Body"),

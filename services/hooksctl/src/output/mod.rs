@@ -13,7 +13,7 @@ pub use clock::{clock_of, local_time_of, rfc3339};
 pub use mark::{Mark, displayable, is_unicode};
 pub use paint::{Colour, Paint};
 pub use screen::Screen;
-pub use table::{Column, Columns, Table, cut, fold, hanging, width_of};
+pub use table::{Column, Columns, Table, cut, fold, hanging, shortened, width_of};
 pub use text::{counted, duration, excerpt, latency, preview, printable, quoted, size};
 
 use std::io::{IsTerminal, Write};
@@ -47,9 +47,12 @@ pub fn labelled(label: &str, text: &str) -> anyhow::Result<()> {
     }
 }
 
-/// A command to copy, after what it is for.
+/// A command to copy, after what it is for. If both do not fit into one line, the command gets its own.
 pub fn step(purpose: &str, command: &str) -> String {
-    format!("{purpose}:   {}", Paint::stdout().paint(Colour::Strong, command))
+    let command = Paint::stdout().paint(Colour::Strong, command);
+    let (text, terminal) = (format!("{purpose}:   {command}"), console::Term::stderr());
+    let is_long = terminal.is_term() && console::measure_text_width(&text) > width_of(&terminal);
+    if is_long { format!("{purpose}:\n  {command}") } else { text }
 }
 
 /// Prints bytes unchanged.

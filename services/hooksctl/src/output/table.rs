@@ -3,7 +3,7 @@
 
 use super::{Colour, Paint, displayable, line};
 use anyhow::Result;
-use console::{Alignment, Term, measure_text_width, pad_str, truncate_str};
+use console::{Alignment, Term, measure_text_width, pad_str, strip_ansi_codes, truncate_str};
 
 const GAP: &str = "  ";
 /// Columns are not cut below this width.
@@ -15,11 +15,12 @@ pub struct Column {
     align: Alignment,
     least: usize,
     most: usize,
+    uncut: usize,
 }
 
 impl Column {
     pub const fn left(title: &'static str) -> Self {
-        Self { title, align: Alignment::Left, least: 0, most: 32 }
+        Self { title, align: Alignment::Left, least: 0, most: 32, uncut: SHORTEST }
     }
 
     /// For numbers.
@@ -30,6 +31,16 @@ impl Column {
     /// The width that the column always has.
     pub const fn at_least(self, least: usize) -> Self {
         Self { least, ..self }
+    }
+
+    /// The width up to which the column grows.
+    pub const fn at_most(self, most: usize) -> Self {
+        Self { most, ..self }
+    }
+
+    /// The width below which the column is not cut, so that less important columns are cut instead.
+    pub const fn keeping(self, uncut: usize) -> Self {
+        Self { uncut, ..self }
     }
 
     fn shortest(&self) -> usize {
@@ -62,7 +73,7 @@ impl Columns {
             let (column, width) = (self.columns[index], self.widths[index]);
             match (index == last, column.align) {
                 (true, Alignment::Left) => cell.clone(),
-                (_, align) => pad_str(cell, width, align, Some(&displayable("…"))).into_owned(),
+                (_, align) => pad_str(&shortened(cell, width), width, align, None).into_owned(),
             }
         });
         padded.collect::<Vec<_>>().join(GAP).trim_end().to_owned()
@@ -80,7 +91,7 @@ impl Columns {
         let end = self.widths.len().saturating_sub(1);
         let mut widths = self.widths.clone();
         widths[end] = last;
-        let floor = |index: usize| self.columns[index].shortest().max(SHORTEST);
+        let floor = |index: usize| self.columns[index].shortest().max(self.columns[index].uncut);
         while widths.iter().sum::<usize>() + end * GAP.len() > most {
             let widest =
                 (0..=end).filter(|index| widths[*index] > floor(*index)).max_by_key(|index| widths[*index]);
@@ -128,6 +139,18 @@ impl Table {
             line(&cut(&self.columns.aligned(&row)))
         })
     }
+}
+
+/// Cuts text to `width`. The name of an event keeps its number: `github-pro…/17`.
+pub fn shortened(text: &str, width: usize) -> String {
+    if measure_text_width(text) <= width {
+        return text.to_owned();
+    }
+    let is_number =
+        |end: &str| strip_ansi_codes(&end[1..]).parse::<u64>().is_ok() && measure_text_width(end) < width;
+    let (start, end) =
+        text.split_at(text.rfind('/').filter(|at| is_number(&text[*at..])).unwrap_or(text.len()));
+    format!("{}{end}", truncate_str(start, width - measure_text_width(end), &displayable("…")))
 }
 
 /// Cuts a line to the width of the terminal.
@@ -202,6 +225,13 @@ mod tests {
         assert_eq!(columns.start_of(2), 12);
         let long = columns.row(&cells(&[&"x".repeat(99), "1", &"y".repeat(99)]));
         assert_eq!(long, format!("{}…   1  {}", "x".repeat(31), "y".repeat(99)));
+    }
+
+    #[test]
+    fn event_keeps_its_number_when_it_is_cut() {
+        let mut columns = Columns::new(&[Column::left("Event").at_most(10), Column::left("b")]);
+        let row = columns.row(&cells(&["\u{1b}[2mgithub-production/17\u{1b}[0m", "x"]));
+        assert_eq!(strip_ansi_codes(&row), "github…/17  x");
     }
 
     #[test]

@@ -120,6 +120,22 @@ shop  demo    ✓ Active        0       0  http://localhost:PORT/webhooks",
 }
 
 #[tokio::test]
+async fn long_names_hide_no_result_and_break_no_command() {
+    let desk = Operators::start("  retry: {schedule: [1h, 1h]}\n").await;
+    let (name, port) = ("demo to the warehouse of the northern region", port::free());
+    let url = format!("http://127.0.0.1:{port}/webhooks");
+    let shows = async |args: &[&str], expected: &str| {
+        let (_, screen) = screen::run(desk.ctl(args)).await;
+        assert!(screen.contains(expected), "{expected} is not in\n{screen}");
+    };
+    shows(&["push", "add", "demo", &url, "--name", name], &format!("\n  hooksctl push test '{name}'")).await;
+    desk.relay.store("one", b"{}").await;
+    desk.wait_for(name, "pending", 1, 1).await;
+    shows(&["deliveries", "list"], "↻ Retrying: connection ref").await;
+    shows(&["filter", "try", "demo", "--where", r#"{"body":{"$foo":1}}"#], "$startsWith").await;
+}
+
+#[tokio::test]
 async fn paused_subscription_says_how_to_resume_it() {
     let desk = Operators::start("  retry: {schedule: [1h, 1h]}\n").await;
     let url = format!("http://127.0.0.1:{}/webhooks", port::free());

@@ -20,6 +20,9 @@ async fn published_event_is_stored_and_named() {
     assert_says(&publish(&["invoice.paid", "{id: 42}"]).await, 2, &["DATA is not JSON"]);
     assert_says(&publish(&["a", "1", "-H", "X-Region"]).await, 2, &["no colon"]);
     assert_says(&publish(&["a", "1", "-H", "Host: x"]).await, 2, &["Host is reserved"]);
+    assert_says(&relay.run(&["send", "billing"]).await, 2, &["hooksctl publish billing"]);
+    let checked = relay.run(&["sources", "check"]).await.expect_success().stdout;
+    assert!(checked.contains("/publish/billing"), "{checked}");
     // A listener's token cannot publish.
     let output = relay.run(&["publish", "billing", "a", "1"]).await;
     assert_says(&output, 4, &["token create --kind publish"]);

@@ -1,5 +1,6 @@
 //! `receive`: prints requests and answers them.
 
+use crate::screen;
 use crate::support::{PATIENCE, assert_says};
 use hooks_testkit::http::{exchange, request};
 use hooks_testkit::process::{Launch, Service, Signal, run};
@@ -44,4 +45,20 @@ async fn taken_port_and_wrong_status_are_errors() {
     let port = taken.local_addr().expect("its address").port().to_string();
     assert_says(&run("hooksctl", &["receive", &port], &[], b"").await, 1, &[&port, "choose another port"]);
     assert_says(&run("hooksctl", &["receive", "0", "--status", "99"], &[], b"").await, 2, &["--status"]);
+}
+
+#[tokio::test]
+async fn long_body_continues_below_its_request() {
+    let port = hooks_testkit::port::free();
+    let receiver =
+        Launch::binary("hooksctl").args(["receive", &port.to_string()]).terminal(screen::COLUMNS).start();
+    receiver.wait_log("Listening on", PATIENCE).await;
+    let body = "x".repeat(70) + "end";
+    exchange(
+        ([127, 0, 0, 1], port).into(),
+        &request("POST", "/", &[("Connection", "close")], body.as_bytes()),
+    )
+    .await;
+    receiver.wait_log("end", PATIENCE).await;
+    assert!(screen::shown(&receiver).ends_with("x\n          end"));
 }

@@ -105,7 +105,7 @@ pub struct Source {
 impl Source {
     /// The path to which the provider sends events.
     pub fn path(&self) -> String {
-        format!("/ingest/{}", self.name)
+        format!("/{}/{}", if self.is_published() { "publish" } else { "ingest" }, self.name)
     }
 
     /// Whether your own applications publish the events (`verifier: publish`).

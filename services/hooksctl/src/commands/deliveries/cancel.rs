@@ -49,8 +49,7 @@ pub async fn run(global: &Global, args: Args) -> Result<()> {
     }
     let called = args.subscription.as_deref().ok_or_else(|| {
         Usage(
-            "say which: an event such as demo/2, or --subscription, if you like with --from and --to"
-                .to_owned(),
+            "specify an event such as demo/2, or --subscription (optionally with --from and --to)".to_owned(),
         )
     })?;
     let id = subscriptions::id_of(&inspector, called).await?;

@@ -13,11 +13,11 @@ use anyhow::Result;
 use serde_json::Value;
 
 const COLUMNS: [Column; 5] = [
-    Column::left("Event"),
+    Column::left("Event").keeping(12),
     Column::left("Subscription"),
-    Column::left("Result"),
+    Column::left("Result").keeping(27),
     Column::right("Attempts"),
-    Column::left("When"),
+    Column::left("When").keeping(13),
 ];
 
 /// List deliveries, newest first

@@ -98,7 +98,7 @@ async fn filter(inspector: &Endpoint, args: &Args) -> Result<Value> {
     });
     let empty = filter.as_object().is_some_and(|all| all.values().all(|v| v.is_null() || v == &json!(false)));
     if empty {
-        let what = "say which: an event such as demo/2, conditions (--subscription, --source, --from, --to, \
+        let what = "specify an event such as demo/2, conditions (--subscription, --source, --from, --to, \
                     --status), or --all";
         return Err(Usage(what.to_owned()).into());
     }

@@ -4,9 +4,7 @@ use super::find::{event_of, find, route, show};
 use super::{list, words};
 use crate::options::Global;
 use crate::output::fields::{facts, number, text, time};
-use crate::output::{
-    Column, Paint, Table, cut_line, duration, excerpt, line, printable, prose, quoted, step,
-};
+use crate::output::{Column, Paint, Table, duration, excerpt, line, printable, prose, quoted, step};
 use crate::server::Endpoint;
 use crate::server::subscriptions;
 use anyhow::Result;
@@ -55,7 +53,7 @@ async fn print(inspector: &Endpoint, one: &Value, called: &str) -> Result<()> {
     let attempts: &[Value] = one.get("attempt_history").and_then(Value::as_array).map_or(&[], Vec::as_slice);
     let last = attempts.iter().rfind(|attempt| !is_late(attempt));
     let state = text(one, "state").unwrap_or_default();
-    cut_line(&format!("{}    {}", route(one), words::state(Paint::stdout(), one)))?;
+    prose(&format!("{}    {}", route(one), words::state(Paint::stdout(), one)))?;
     if state != "delivered" {
         prose(&explanation(one, last))?;
     }

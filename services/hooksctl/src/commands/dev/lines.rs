@@ -6,14 +6,16 @@
 //! ```
 
 use super::console::Console;
-use crate::output::{Colour, Mark, is_unicode, stdout_is_terminal};
-use console::{Term, measure_text_width, truncate_str};
+use crate::output::{Colour, Mark, is_unicode, shortened, stdout_is_terminal};
+use console::{Term, measure_text_width};
 
 /// Where the columns begin, after the time.
 const ABOUT: usize = 14;
 const RESULT: usize = 41;
 /// The width of the time and the gap after it.
 const TIME: usize = 10;
+/// The width that a long result leaves for what it is about.
+const SHORTEST_START: usize = 26;
 
 /// Prints a line, and below it a command that helps.
 pub fn print(
@@ -32,14 +34,15 @@ pub fn print(
     }
 }
 
-/// Moves the result to the left if the line would be longer than the terminal is wide.
+/// Moves the result to the left if the line would be longer than the terminal is wide. Names are cut before the result.
 fn aligned(subject: &str, about: &str, result: &str, width: Option<usize>) -> String {
     let start = format!("{}{about}", padded(subject, ABOUT));
     let line = format!("{}{result}", padded(&start, RESULT));
     match width {
         Some(width) if measure_text_width(&line) > width => {
-            let line = format!("{}  {result}", start.trim_end());
-            truncate_str(&line, width, "…").into_owned()
+            let room = width.saturating_sub(measure_text_width(result) + 2).max(SHORTEST_START);
+            let start = format!("{}{about}", padded(&shortened(subject, room / 2), ABOUT));
+            shortened(&format!("{}  {result}", shortened(start.trim_end(), room)), width)
         }
         _ => line,
     }
@@ -66,5 +69,13 @@ mod tests {
             "demo  ✕ rejected: header webhook-signature is missing"
         );
         assert_eq!(aligned("demo", "", long, Some(20)), "demo  ✕ rejected: h…");
+    }
+
+    #[test]
+    fn long_names_do_not_hide_the_result() {
+        let result = "↻ connection refused, next attempt in 5 s";
+        let line =
+            aligned("github-production/17", "→ github-production to localhost 20088", result, Some(70));
+        assert!(line.contains("/17") && line.ends_with(result) && measure_text_width(&line) <= 70, "{line}");
     }
 }

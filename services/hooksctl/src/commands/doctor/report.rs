@@ -55,7 +55,7 @@ impl Report {
                     json!({"check": finding.name, "state": finding.state.word(), "detail": finding.detail});
                 return line(&shown.to_string());
             }
-            Style::Verbose => return line(&self.verbose(&finding)),
+            Style::Verbose => return self.verbose(&finding),
             Style::Summary => {}
         }
         if self.section.first().is_some_and(|first| first.section() != finding.section()) {
@@ -65,9 +65,9 @@ impl Report {
         Ok(())
     }
 
-    fn verbose(&self, finding: &Finding) -> String {
+    fn verbose(&self, finding: &Finding) -> Result<()> {
         let word = self.paint.paint(colour(finding.state), &format!("{:<4}", finding.state.word()));
-        format!("{word} {:<18} {}", finding.name, finding.detail)
+        labelled(&format!("{word} {:<18} ", finding.name), &finding.detail)
     }
 
     /// One line if all is well, otherwise one for each problem.

@@ -105,7 +105,7 @@ impl Lines {
     fn new((paint, paint_note): (Paint, Paint), unicode: bool, width: usize) -> Self {
         let columns = [
             Column::left("Time"),
-            Column::left("Event"),
+            Column::left("Event").at_most(20),
             Column::left("Type").at_least(14),
             Column::left("Result"),
         ];

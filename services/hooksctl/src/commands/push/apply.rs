@@ -4,7 +4,7 @@ use super::change;
 use super::plan::{Step, plan};
 use crate::commands::{AlreadyReported, Failed, confirm::confirm};
 use crate::options::Global;
-use crate::output::{Colour, Paint, counted, cut_line, done, line, note, printable};
+use crate::output::{Colour, Paint, counted, done, labelled, line, note, printable};
 use crate::server::Endpoint;
 use crate::server::subscriptions;
 use anyhow::Result;
@@ -82,7 +82,7 @@ fn show(global: &Global, step: &Step, prune: bool) -> Result<()> {
         return line(&shown.to_string());
     }
     let paint = Paint::stdout();
-    let sign = |colour, sign: &str, text: String| cut_line(&format!("{} {text}", paint.paint(colour, sign)));
+    let sign = |colour, sign: &str, text: String| labelled(&format!("{} ", paint.paint(colour, sign)), &text);
     match step {
         Step::Create { subscription } => sign(Colour::Good, "+", made(subscription)),
         Step::Update { name, patch, .. } => {
@@ -97,7 +97,7 @@ fn show(global: &Global, step: &Step, prune: bool) -> Result<()> {
         }
         Step::Undeclared { name, id } => {
             let text = format!("{} ({id}) is not in the file: not changed", printable(name));
-            cut_line(&paint.paint(Colour::Faint, &format!("  {text}")))
+            labelled("  ", &paint.paint(Colour::Faint, &text))
         }
     }
 }

@@ -11,10 +11,10 @@ use serde_json::Value;
 /// The column that is left out if no subscription has a filter.
 const FILTER: usize = 2;
 const COLUMNS: [Column; 7] = [
-    Column::left("Name"),
+    Column::left("Name").keeping(14),
     Column::left("Source"),
     Column::left("Filter"),
-    Column::left("Status"),
+    Column::left("Status").keeping(16),
     Column::right("Pending"),
     Column::right("Failed"),
     Column::left("URL"),

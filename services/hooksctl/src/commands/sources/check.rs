@@ -64,6 +64,16 @@ fn show(global: &Global, config: &Config, source: &Source, verifier: &Verifier) 
     }
     let paused = if source.paused { " (paused: events are stored and held)" } else { "" };
     line(&format!("{}{paused}", Paint::stdout().paint(Colour::Name, &source.name)))?;
+    let unknown = || match DevFolder::find().and_then(|folder| folder.url("ingest")) {
+        Some(ingest) => format!("{ingest}{}", source.path()),
+        None => format!("{} of ingest; set public_url to see the whole address", source.path()),
+    };
+    let address = facts.address.clone().unwrap_or_else(unknown);
+    if source.is_published() {
+        row("published by", "your application, with a publish token or a database role")?;
+        row("retention", &facts.kept)?;
+        return row("address", &address);
+    }
     row("preset", verifier.preset().unwrap_or("none, a scheme of its own"))?;
     if let Some(rule) = verifier.rule() {
         row("rule", &rule)?;
@@ -79,11 +89,7 @@ fn show(global: &Global, config: &Config, source: &Source, verifier: &Verifier) 
     row("rejected with", &facts.refusal.to_string())?;
     row("skew window", &facts.skew.map_or("no limit".to_owned(), lasting))?;
     row("retention", &facts.kept)?;
-    let unknown = || match DevFolder::find().and_then(|folder| folder.url("ingest")) {
-        Some(ingest) => format!("{ingest}{}", source.path()),
-        None => format!("{} of ingest; set public_url to see the whole address", source.path()),
-    };
-    row("address", &facts.address.clone().unwrap_or_else(unknown))
+    row("address", &address)
 }
 
 fn row(name: &str, value: &str) -> Result<()> {
