@@ -66,7 +66,8 @@
     const row = parse(JSON.parse(message.data).row);
     const waiting = row ? held.findIndex((one) => one.id === row.id) : -1;
     if (waiting >= 0) held[waiting] = row;
-    else if (row) document.getElementById(row.id)?.replaceWith(row);
+    // Only the result changes, so that the row stays selected and keeps the focus.
+    else if (row) document.getElementById(row.id)?.querySelector(".result").replaceWith(row.querySelector(".result"));
   };
 
   // Begins where the page was made, and again where a stream ended. The browser comes back by itself after a broken

@@ -80,6 +80,11 @@ impl State {
         name == hooks_core::config::SYSTEM_SOURCE || self.config.sources.contains_key(name)
     }
 
+    /// Whether applications publish the events of a source, so that it accepts no webhooks.
+    pub fn is_published(&self, source: &str) -> bool {
+        self.config.sources.get(source).is_some_and(|source| source.is_published())
+    }
+
     /// Whether ingest records rejected requests of this source.
     pub fn keeps_rejected(&self, name: &str) -> bool {
         self.config.sources.get(name).is_none_or(|source| source.record_rejected)

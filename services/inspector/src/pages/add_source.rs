@@ -103,6 +103,14 @@ pub fn address(call: &Call, name: &str) -> String {
     }
 }
 
+/// The command that stores a test event in a source.
+pub fn test_command(call: &Call, source: &str) -> String {
+    match call.state.is_published(source) {
+        true => format!("hooksctl publish {source} test '{{}}'"),
+        false => format!("hooksctl send {source}"),
+    }
+}
+
 /// How providers can reach a relay that has no public address.
 pub fn public_address_hint(call: &Call) -> Markup {
     if call.state.config.public_url.is_some() {

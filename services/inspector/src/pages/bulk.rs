@@ -2,7 +2,7 @@
 
 use super::deliveries::FILTERS;
 use super::layout::{csrf, detail};
-use super::words::{count, exact, full_or};
+use super::words::{count, exact, full};
 use crate::api::deliveries::run_retry;
 use crate::api::push::visible;
 use crate::error::Error;
@@ -175,8 +175,8 @@ impl Plan {
                 @if let Some(at) = filter.from { dt { "Received since" } dd { (exact(at)) } }
                 @if let Some(at) = filter.to { dt { "Received before" } dd { (exact(at)) } }
                 @if let Some(status) = filter.status { dt { "Last response" } dd { (status) } }
-                dt { "Oldest event" } dd { (full_or(self.oldest, "–")) }
-                dt { "Newest event" } dd { (full_or(self.newest, "–")) }
+                @if let Some(at) = self.oldest { dt { "Oldest event" } dd { (full(at)) } }
+                @if let Some(at) = self.newest { dt { "Newest event" } dd { (full(at)) } }
             } }
             @if self.count > 0 {
                 p.faint { "Deliveries that " (if state == "failed" { "fail" } else { "are added" }) " in the meantime are included." }

@@ -92,7 +92,7 @@ pub async fn sign_in(call: Call) -> Result<Answer, Error> {
 /// How to sign in to an inspector of `hooksctl dev`.
 fn link_hint() -> Markup {
     html! {
-        p { "In the folder where you started " code { "hooksctl dev" } ", this command prints a link that signs you in, also for the first time:" }
+        p { "Run this in the folder where you started " code { "hooksctl dev" } ". It prints a link that signs you in." }
         div.command { (copyable("open", "hooksctl open")) }
     }
 }

@@ -27,12 +27,14 @@ pub async fn show(call: Call) -> Result<Answer, Error> {
             section id="result" data-fresh=(story.pause()) aria-label="Result" { (result::show(&call, &story)) }
             (about(&call, &story))
             div.columns {
-                section id="timeline" data-fresh=(story.pause()) { (timeline::show(&call, &story)) }
+                div {
+                    section id="timeline" data-fresh=(story.pause()) { (timeline::show(&call, &story)) }
+                    div.acts {
+                        (replay::of_event(&call, &story, &here))
+                        a.button href={ (here) "/compare" } { "Compare with previous" }
+                    }
+                }
                 (payload::show(&call, &story, &finder, &here))
-            }
-            div.acts {
-                (replay::of_event(&call, &story, &here))
-                a.button href={ (here) "/compare" } { "Compare with previous" }
             }
             details id="details" { summary { "Details" } (facts(&call, &story)) }
             // A refresh replaces only the result and the timeline.
@@ -52,6 +54,7 @@ fn about(call: &Call, story: &Story) -> Markup {
         span { "received " (when(event.received_at)) ", " (exact(event.received_at)) }
         span { (size(story.body_bytes)) }
         @match scheme {
+            _ if call.state.is_published(&event.source) => span { "published by your application" },
             Some(scheme) => span {
                 (sign(Tone::Good)) (if scheme.body_protected { " Signature verified (" } else { " Verified (" }) (scheme.title()) ")"
             },
@@ -92,7 +95,7 @@ fn facts(call: &Call, story: &Story) -> Markup {
         dt { "SHA-256" } dd { (copyable("sha256", &hex::encode(&event.body_sha256))) }
         dt { "Provider's time" } dd { (full_or(event.provider_timestamp, "none given")) }
         dt { "Source" } dd { a href=(format!("/sources/{}", encode(&event.source))) { (event.source) } }
-        @if let Some(scheme) = call.state.schemes.get(&event.source) {
+        @if let Some(scheme) = call.state.schemes.get(&event.source) && !call.state.is_published(&event.source) {
             dt { "Verification" }
             dd {
                 @for what in &scheme.what { div { (sentence_case(what)) } }

@@ -33,6 +33,9 @@ pub async fn list(call: Call) -> Result<Answer, Error> {
     // Read the heads before the rows, so that the live stream may repeat an event but never skips one.
     let mut heads = heads(&db).await?;
     heads.retain(|head| sight.covers(&head.source));
+    if let Some(path) = call.query.get("q").and_then(|text| named_event(text, &heads)) {
+        return Ok(Answer::see(path));
+    }
     let query = call.query.only(&EVENT_FILTERS);
     let (found, complaint) = match filter_of(&call, &query, ROWS) {
         Ok(asked) => {
@@ -78,6 +81,14 @@ pub async fn list(call: Call) -> Result<Answer, Error> {
     Ok(page_with(&call, "Events", state, content))
 }
 
+/// The page of the event that a search names: `demo/2` as in hooksctl, or `demo #2` as in lists.
+fn named_event(text: &str, heads: &[Head]) -> Option<String> {
+    let (source, sequence) = text.trim().split_once(['/', '#'])?;
+    let head = heads.iter().find(|head| head.source == source.trim_end())?;
+    let sequence = sequence.parse().ok().filter(|sequence| (1..=head.sequence).contains(sequence))?;
+    Some(path_of(&head.source, sequence, ""))
+}
+
 /// Says how far a search went that stopped before the page was full.
 fn searched_back_to(page: &FoundEvents) -> Markup {
     html! { @if let Some(end) = page.next.as_ref().filter(|_| page.rows.len() < ROWS) {
@@ -100,7 +111,7 @@ fn nothing(call: &Call, sources: &[&str], more: bool) -> Markup {
                 br; "A word finds an event id or an event type. To search for a field, use " code { "body.FIELD=VALUE" } " or " code { "headers.NAME=VALUE" } "."
             }
         }
-        @else { "No events yet. Send a test event: " code { "hooksctl send " (own.copied().unwrap_or("SOURCE")) } }
+        @else { "No events yet. Send a test event: " code { (super::add_source::test_command(call, own.copied().unwrap_or("SOURCE"))) } }
     }
 }
 

@@ -1,6 +1,6 @@
 //! The first page until the first event arrives: the next steps, as commands to copy.
 
-use super::add_source::public_address_hint;
+use super::add_source::{public_address_hint, test_command};
 use super::fields::copyable;
 use super::layout::page_with;
 use crate::api::sources::Source;
@@ -36,7 +36,7 @@ pub fn page(call: &Call, sources: &[Source]) -> Answer {
     };
     let send = match try_url {
         Some(url) => format!("curl '{url}' -d '{{\"hello\":\"world\"}}'"),
-        None => format!("hooksctl send {source}"),
+        None => test_command(call, source),
     };
     let forward = format!("hooksctl forward {source} --to http://localhost:3000/webhooks");
     let content = html! { ol.guide {

@@ -1,9 +1,10 @@
 //! The results of deliveries, as text with a symbol.
 
-use super::words::{Tone, sentence_case, sign};
+use super::words::{Tone, sentence_case, sign, when};
 use crate::store::deliveries::Delivery;
 use crate::store::events::PushState;
 use maud::{Markup, html};
+use time::OffsetDateTime;
 
 /// The tone of a delivery's state.
 pub fn tone(state: &str) -> Tone {
@@ -72,6 +73,9 @@ pub fn of_delivery(row: &Delivery) -> Markup {
         (sign(tone(&row.state))) " " (state)
         @if let Some(said) = said.filter(|_| row.state != "delivered") {
             ": " span title=[row.last_error.as_deref()] { (said) }
+        }
+        @if row.state == "pending" && row.subscription_state == "active" && row.next_attempt_at > OffsetDateTime::now_utc() {
+            span.faint { ", due again " (when(row.next_attempt_at)) }
         }
     }
 }

@@ -2,10 +2,11 @@
 
 use super::first_run;
 use super::layout::{finding, page_with, sentence};
+use super::outcome::response;
 use super::plot::{self, Span, Unit};
 use super::rejected::stored;
 use super::sources::provider;
-use super::standing::{Board, Row, needs_attention};
+use super::standing::{Board, Row, is_retrying, needs_attention};
 use super::words::{Tone, badge, count, duration, grouped, status, when, when_or};
 use crate::api::overview::{self, Overview};
 use crate::api::push::visible as visible_subscriptions;
@@ -63,11 +64,11 @@ pub async fn show(call: Call) -> Result<Answer, Error> {
             (now.findings(&call).await?)
             (now.tiles(&call))
         }
-        div.plots {
+        div.plots id="plots" data-fresh="15" {
             (plot::lines("Events per minute", &now.overview.ingest_rate, ("rejected", &now.overview.rejected_series), Unit::Number, span))
             @if call.who.is_admin() { (plot::line("Pending deliveries", &now.overview.pending_series, Unit::Number, span)) }
         }
-        div.columns {
+        div.columns id="lists" data-fresh="15" {
             section { h2 { "Sources" } (now.source_table()) }
             section { h2 { "Subscriptions" } (now.subscription_table(&call)) }
         }
@@ -82,7 +83,7 @@ pub async fn show(call: Call) -> Result<Answer, Error> {
 
 impl Status {
     fn pending(&self) -> i64 {
-        let visible = || self.board.rows.iter().map(|row| row.one.behind + row.one.open).sum();
+        let visible = || self.board.rows.iter().map(Row::pending).sum();
         self.overview.pending.unwrap_or_else(visible)
     }
 
@@ -103,7 +104,7 @@ impl Status {
         let paused: Vec<Markup> = resting.map(paused).collect();
         let many = trouble.len();
         let (first, rest) = trouble.split_at(many.min(MOST_FINDINGS));
-        Ok(html! { ul.findings {
+        Ok(html! { ul.findings.named {
             @if many == 0 { (self.all_is_well(paused.len())) }
             @else { li { h2 { (counted(many as i64, "thing")) @if many == 1 { " needs attention" } @else { " need attention" } } } }
             @for one in first.iter().chain(&paused) { (one) }
@@ -113,7 +114,7 @@ impl Status {
 
     fn all_is_well(&self, paused: usize) -> Markup {
         let active = self.board.rows.iter().filter(|row| row.one.state == "active");
-        let pending: i64 = active.map(|row| row.one.behind + row.one.open).sum();
+        let pending: i64 = active.map(Row::pending).sum();
         let (tone, text) = match pending {
             _ if self.board.rows.is_empty() => {
                 (Tone::Good, "Events arrive. No subscription sends them on.".to_owned())
@@ -261,15 +262,29 @@ async fn subscription_trouble(call: &Call, row: &Row, detailed: bool) -> Result<
     let name = html! { strong { a href=(row.path()) { (one.settings.name) } } " " };
     if one.state != "active" || one.probe_at.is_some() || !detailed {
         let review = html! { a.button href=(row.path()) { "Review" } };
-        return Ok(finding(Tone::Bad, html! { (name) (row.why) }, review));
+        return Ok(finding(row.tone, html! { (name) (row.why) }, review));
     }
+    let state = if is_retrying(one) { "pending" } else { "failed" };
     let filter = DeliveryFilter {
         subscription: Some((&one.id, &one.source)),
-        state: Some("failed"),
-        limit: 1,
+        state: Some(state),
+        // The newest ones may not have been sent yet.
+        limit: 20,
         ..DeliveryFilter::default()
     };
-    let newest = store::deliveries::page(&*call.session().await?, &filter).await?.rows.pop();
+    let newest = store::deliveries::page(&*call.session().await?, &filter).await?.rows;
+    let newest = newest.into_iter().find(|delivery| delivery.last_outcome.is_some());
+    let review = html! { a.button href=(row.deliveries(state)) { "Review" } };
+    if is_retrying(one) {
+        let said = newest.and_then(|last| {
+            response(last.last_status, last.last_outcome.as_deref(), last.last_error.as_deref())
+        });
+        let words = html! {
+            (name) "Requests are failing, with " (counted(row.pending(), "delivery")) " pending."
+            @if let Some(said) = said { " It " (said) "." }
+        };
+        return Ok(finding(row.tone, words, review));
+    }
     let words = html! {
         (name)
         (counted(one.failed, "delivery")) " failed."
@@ -281,7 +296,7 @@ async fn subscription_trouble(call: &Call, row: &Row, detailed: bool) -> Result<
             }
         }
     };
-    Ok(finding(Tone::Bad, words, html! { a.button href=(row.deliveries("failed")) { "Review" } }))
+    Ok(finding(Tone::Bad, words, review))
 }
 
 fn paused(row: &Row) -> Markup {

@@ -36,15 +36,15 @@ pub async fn list(call: Call) -> Result<Answer, Error> {
 pub fn table(call: &Call, source: Option<&str>, rejected: &[Rejected], with_source: bool) -> Markup {
     html! { div.card.scroll { table.rows {
         thead { tr {
-            th { "Time" } @if with_source { th { "Source" } } th { "Cause" } th.num { "Response" } th.num { "Size" }
+            th { "Cause" } @if with_source { th { "Source" } } th.num { "Response" } th.num { "Size" } th { "Received" }
         } }
         tbody {
             @for one in rejected { tr {
-                td.lead { a href=(path_of(one)) { (when(one.at)) } }
+                td.lead.wrap { a href=(path_of(one)) { (cause(one)) } }
                 @if with_source { td { (one.source) } }
-                td.wrap { (cause(one)) }
                 td.num data-l="response" { (one.status) }
                 td.num { (size(one.body_bytes)) }
+                td { (when(one.at)) }
             } }
             @if rejected.is_empty() { tr { td.none colspan="5" {
                 @match source {

@@ -25,6 +25,7 @@ const CUSTOM: &str = "Custom";
 /// The name of the provider, if the verifier is a preset.
 pub fn provider(source: &Source) -> &str {
     match source.verifier.as_deref() {
+        Some("publish") => "Your application",
         Some(name) => hooks_verify::preset(name).map_or(CUSTOM, |preset| preset.title),
         None if source.name == SYSTEM_SOURCE => "hooks",
         None => "–",
@@ -90,7 +91,7 @@ fn last_event(source: &Source) -> Markup {
 
 fn rejected_count(rejected: &[Recent], source: &str) -> Markup {
     html! { @match rejected.iter().find(|recent| recent.source == source) {
-        Some(recent) => a href=(format!("/rejected?source={}", encode(source))) { (stored(recent.count)) },
+        Some(recent) => a href=(format!("/rejected?source={}", encode(source))) { (status(Tone::Warning, stored(recent.count))) },
         None => "0",
     } }
 }
@@ -150,6 +151,15 @@ fn findings(source: &Source, today: Option<&Recent>) -> Markup {
 
 /// The address to enter at the provider, and what its signature protects.
 fn address(call: &Call, source: &Source) -> Markup {
+    if call.state.is_published(&source.name) {
+        let url = source.url.clone().unwrap_or_else(|| format!("https://YOUR-HOST/publish/{}", source.name));
+        return html! { div.card {
+            h2 { "Address for your application" }
+            div.command { (copyable("url", &url)) }
+            p { "Requests need a publish token. This source accepts no webhooks. To publish a test event:" }
+            div.command { (copyable("send", &add_source::test_command(call, &source.name))) }
+        } };
+    }
     let url = source.url.clone().unwrap_or_else(|| add_source::address(call, &source.name));
     html! { div.card {
         h2 { "Address" @if provider(source) != CUSTOM { " for " (provider(source)) } }

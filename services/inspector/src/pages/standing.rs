@@ -42,12 +42,21 @@ pub struct Board {
 
 /// Whether somebody should look at a subscription.
 pub fn needs_attention(one: &Subscription) -> bool {
-    one.state == "disabled" || one.state == "active" && one.probe_at.is_some() || one.failed > 0
+    one.state == "disabled"
+        || one.state == "active" && one.probe_at.is_some()
+        || one.failed > 0
+        || is_retrying(one)
+}
+
+/// Whether the receiver fails, but nothing was given up yet. That can last for days.
+pub fn is_retrying(one: &Subscription) -> bool {
+    let is_failing = one.state == "active" && one.failing_since.is_some() && one.open > 0;
+    is_failing && one.probe_at.is_none() && one.failed == 0
 }
 
 fn tone(one: &Subscription, workers: usize) -> Tone {
     match one.state.as_str() {
-        _ if needs_attention(one) => Tone::Bad,
+        _ if needs_attention(one) && !is_retrying(one) => Tone::Bad,
         "active" if one.behind + one.open == 0 => Tone::Good,
         "active" if workers == 0 => Tone::Bad,
         "active" => Tone::Busy,
@@ -107,7 +116,7 @@ impl Row {
         format!("/deliveries?subscription={}&state={state}", self.one.id)
     }
 
-    fn pending(&self) -> i64 {
+    pub fn pending(&self) -> i64 {
         self.one.behind + self.one.open
     }
 

@@ -25,7 +25,7 @@ pub fn show(source: &str, trial: &Trial) -> Markup {
 }
 
 fn examples(source: &str, events: &[Example]) -> Markup {
-    html! { @for event in events {
+    html! { div.examples { @for event in events {
         small { a href=(path_of(source, event.sequence, "")) { "#" (event.sequence) " " (event.event_type.as_deref().unwrap_or_default()) } " " (when(event.received_at.0)) " " }
-    } }
+    } } }
 }

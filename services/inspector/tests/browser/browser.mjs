@@ -88,6 +88,8 @@ export class Keys {
   /** Goes through the whole page. Returns what the Tab key does not reach, and what does not show its focus. */
   async faults() {
     await this.on.evaluate(() => {
+      // A refresh would replace the elements that are being counted.
+      for (const part of document.querySelectorAll("[data-fresh]")) delete part.dataset.fresh;
       const all = document.querySelectorAll("a[href], button, input, select, textarea, summary, [onclick]");
       window.missed = new Set([...all].filter((one) => !one.disabled && one.checkVisibility({ visibilityProperty: true })));
       window.outlined = new Map();

@@ -218,9 +218,14 @@ export class Story {
 
     await go(ada, "/events");
     await isLive(ada);
+    this.relay.run("push", "pause", "warehouse");
     for (const n of [1, 2, 3]) await this.relay.send("orders", `to_be_pushed_${n}`, { data: { id: `o-push-${n}` } });
     await see(ada, "to_be_pushed_3");
-    await ada.locator("tr", { hasText: "to_be_pushed_1" }).getByText("Failed: warehouse answered 500").waitFor();
+    const row = ada.locator("tr", { hasText: "to_be_pushed_1" });
+    await row.getByRole("checkbox").check();
+    this.relay.run("push", "resume", "warehouse");
+    await row.getByText("Failed: warehouse answered 500").waitFor();
+    assert.equal(await row.locator("input:checked:focus").count(), 1, "the row stays selected and keeps the focus");
     this.step("a live row shows which subscription failed, and what it answered");
     const failed = async () => {
       await go(ada, "/deliveries?state=failed");
@@ -273,6 +278,10 @@ export class Story {
     await this.admin.getByLabel("Record responses").check();
     await press(this.admin, "Save");
     await see(this.admin, "Saved.");
+    await this.admin.getByLabel("Filter", { exact: true }).fill("type=push");
+    await press(this.admin, "Try filter on stored events");
+    await see(this.admin, "excluded by");
+    await this.picture(this.admin, "filter-trial");
     await this.relay.send("orders", "charge.succeeded", charge("ch_17", 1099));
     await this.relay.send("orders", "charge.succeeded", charge("ch_18", 2599));
     const failed = this.admin.locator("tr", { hasText: "charge.succeeded" }).getByText("Failed: warehouse");
@@ -295,6 +304,7 @@ export class Story {
     assert.deepEqual(places, places.toSorted((a, b) => a - b), main);
     assert.ok(places[0] >= 0, main);
     assert.equal(main.slice(places[0], places[1]).trim().split("\n").length, 2, `something stands before the result:\n${main}`);
+    await hand.sees(eve.getByText("Replay…"));
     await hand.sees(eve.getByText('{"error":"maintenance"}').first());
     for (const colorScheme of ["dark", "light"]) {
       await eve.emulateMedia({ colorScheme });

@@ -72,6 +72,36 @@ pub async fn deliver(desk: &Desk, subscription: &str, sequence: i64, state: &str
 }
 
 #[tokio::test]
+async fn search_for_the_name_of_an_event_opens_it() {
+    let (desk, ada) = open(&["a", "b"]).await;
+    let bob = desk.person("member", "bob@example.com", &["beta"]).await;
+    let page = Some("/events/alpha/2");
+    for (who, text, to) in [
+        (&ada, "alpha/2", page),
+        (&ada, "alpha+%232", page),
+        (&ada, "alpha/3", None),
+        (&bob, "alpha/2", None),
+    ] {
+        let answer = desk.get(As::Browser(who), &format!("/events?q={text}")).await;
+        assert_eq!(answer.header("location"), to, "{text}");
+    }
+}
+
+#[tokio::test]
+async fn pages_of_published_events_mention_no_provider_or_signature() {
+    let desk =
+        Desk::open_with("public_url: https://hooks.example.com\nsources:\n  alpha: {verifier: publish}\n")
+            .await;
+    let ada = desk.person("admin", "ada@example.com", &[]).await;
+    let page = async |path| text_of(&desk.get(As::Browser(&ada), path).await);
+    assert_order(&page("/").await, &["hooksctl publish alpha"]);
+    desk.store("alpha", "1 minute", &[Stored::default()]).await;
+    let text = page("/sources/alpha").await + &page("/events/alpha/1").await;
+    assert_order(&text, &["https://hooks.example.com/publish/alpha", "published by your application"]);
+    assert!(!text.to_lowercase().contains("signature"), "{text}");
+}
+
+#[tokio::test]
 async fn page_of_a_recovered_event_says_where_it_comes_from() {
     let (desk, ada) = open(&["arrived"]).await;
     let fetched = Stored { headers: &[("x-hooks-recovered", "1")], body: b"{}", ..Stored::default() };
@@ -104,9 +134,9 @@ async fn event_page_starts_with_the_result_and_retries_from_there() {
             "warehouse 503 Service Unavailable, 3 ms",
             "{\"error\":\"maintenance\"}",
             "Gave up on warehouse",
+            "Replay…",
             "Payload",
             "\"id\": \"ch_18\",",
-            "Replay…",
             "Details",
         ],
     );
