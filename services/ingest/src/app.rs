@@ -91,7 +91,7 @@ pub async fn build(config: Config, addresses: &Addresses, seams: Seams) -> Resul
         metrics,
         spans: seams.spans.clone(),
         trusted_proxies: config.trusted_proxies.clone(),
-        tokens: db::pool(&target, SessionOptions::service("hooks-ingest publish"), 2, Duration::from_secs(3)),
+        tokens: publish::Tokens::new(&target),
         processors: Arc::new(Semaphore::new(std::thread::available_parallelism().map_or(1, usize::from))),
     };
 

@@ -7,6 +7,7 @@ use crate::event::{NewEvent, window_seconds};
 use crate::head::{self, Parsed, TapHandle, capture};
 use crate::lane::{Lanes, StoreOutcome};
 use crate::metrics::Metrics;
+use crate::publish::Tokens;
 use crate::rejected::MAX_EXAMINED_BYTES;
 use crate::side_tasks::SideTasks;
 use crate::sources::{CurrentSources, ReadySource};
@@ -18,7 +19,6 @@ use actix_web::{HttpRequest, HttpResponse};
 use futures_util::future::Abortable;
 use hooks_core::clock::Clock;
 use hooks_core::config::DedupeWindow;
-use hooks_core::db::Pool;
 use hooks_core::event::{Header, encode_headers};
 use hooks_core::{ids, remote};
 use hooks_spans::Spans;
@@ -43,8 +43,7 @@ pub struct Ingest {
     pub metrics: Metrics,
     pub spans: Spans,
     pub trusted_proxies: Vec<IpNet>,
-    /// Finds publish tokens.
-    pub tokens: Pool,
+    pub tokens: Tokens,
     /// Limits how many large bodies are verified at the same time.
     pub processors: Arc<Semaphore>,
 }

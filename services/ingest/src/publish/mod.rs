@@ -2,6 +2,8 @@
 
 mod event;
 mod route;
+mod tokens;
 
 pub use event::Published;
 pub use route::publish;
+pub use tokens::Tokens;

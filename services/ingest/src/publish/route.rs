@@ -6,19 +6,17 @@ use crate::error::IngestError;
 use crate::lane::StoreOutcome;
 use crate::routes::{Ingest, content_length};
 use crate::sources::ReadySource;
-use crate::store;
 use actix_web::http::header::AUTHORIZATION;
 use actix_web::web::{Bytes, Data, Payload};
 use actix_web::{HttpRequest, HttpResponse};
 use futures_util::future::{Abortable, join_all};
-use hooks_core::db::{Pool, StoreError};
 use hooks_core::{ids, token};
 use serde::Deserialize;
 use serde_json::value::RawValue;
 use serde_json::{Map, Value, json};
 use std::time::Duration;
 
-/// The most events in a request.
+/// Maximum number of events per request.
 const MAX_EVENTS: usize = 1_000;
 
 /// An event in a request.
@@ -50,7 +48,7 @@ impl Ingest {
     ) -> Result<HttpResponse, IngestError> {
         let authorization = request.headers().get(AUTHORIZATION).map(|value| value.as_bytes());
         let token = authorization.and_then(token::from_authorization).ok_or(IngestError::NoToken)?;
-        let scopes = scopes(&self.tokens, token).await.map_err(|reason| {
+        let scopes = self.tokens.scopes(token).await.map_err(|reason| {
             log::warn!("cannot check a publish token: {reason}");
             IngestError::Unavailable
         })?;
@@ -146,10 +144,4 @@ impl Ingest {
         };
         ids.into_iter().zip(outcomes).map(result).collect()
     }
-}
-
-/// The sources to which a token can publish. `None` if there is no such token.
-async fn scopes(pool: &Pool, token: &str) -> Result<Option<Vec<String>>, StoreError> {
-    let row = pool.get().await?.row(store::PUBLISH_SCOPES, &[&token::hash(token)]).await?;
-    Ok(row.and_then(|row| row.get("scopes")))
 }

@@ -163,3 +163,26 @@ async fn body_of_an_invalid_event_is_not_logged() {
     until(PATIENCE, "the log line", async || stage.service.logs().contains("bad_event")).await;
     assert!(!stage.service.logs().contains("with a password"), "{}", stage.service.logs());
 }
+
+#[tokio::test]
+async fn known_token_does_not_wait_for_unknown_ones_and_can_be_revoked() {
+    let stage = stage().await;
+    let event = r#"{"type":"a","data":1}"#;
+    lines(&publish(&stage, "billing", &[], event).await);
+    // The first use of a token updates its row, so this lock blocks every connection that checks it.
+    token(&stage, "hk_unknown", "publish", &["billing"]).await;
+    let locker = stage.db.client_for("inspector").await;
+    let lock = "begin; select from tokens where secret_hash = sha256('hk_unknown') for update";
+    locker.batch_execute(lock).await.expect("the lock");
+    let unknown = request("POST", "/publish/billing", &[("Authorization", "Bearer hk_unknown")], b"");
+    let flood = futures_util::future::join_all((0..8).map(|_| exchange(stage.address, &unknown)));
+    let known = async {
+        let blocked = "select from pg_stat_activity where datname = current_database() and pg_blocking_pids(pid) <> '{}'";
+        until(PATIENCE, "a blocked check", async || !stage.db.query(blocked, &[]).await.is_empty()).await;
+        lines(&publish(&stage, "billing", &[], event).await);
+        locker.batch_execute("rollback").await.expect("the rollback");
+    };
+    tokio::join!(flood, known);
+    stage.db.execute("update tokens set revoked_at = now()", &[]).await;
+    assert_eq!(publish(&stage, "billing", &[], event).await.status, 401);
+}
