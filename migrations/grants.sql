@@ -34,6 +34,8 @@ grant select on events to hooks_push_worker;
 
 grant select on events, duplicates, listeners, handshakes, replay_requests to hooks_inspector;
 grant select on rejected_requests, captured_secrets to hooks_inspector;
+grant select on outboxes to hooks_inspector;
+grant select (source, ran_at, problem) on recoveries to hooks_inspector;
 grant update (renewable_until) on captured_secrets to hooks_inspector;
 grant select, insert on replay_requests to hooks_inspector;
 grant select, update on replay_head to hooks_inspector;

@@ -75,7 +75,8 @@ impl Schemes {
         let name = String::from_utf8_lossy(name).into_owned();
         let value = match self.hides_header(source, &name) {
             true => MASK.to_owned(),
-            false => String::from_utf8_lossy(value).into_owned(),
+            // Proxies repeat the URL in headers such as X-Original-Uri.
+            false => self.shown_target(source, value),
         };
         (name, value)
     }
@@ -137,6 +138,12 @@ mod tests {
         assert!(schemes.hides_header("new", "x-passphrase"));
         assert!(schemes.hides_header("old", "x-passphrase"));
         assert!(!schemes.hides_header("other", "x-passphrase"));
+    }
+
+    #[test]
+    fn key_is_masked_in_a_header_that_repeats_the_url() {
+        let header = (b"X-Original-Uri".to_vec(), b"/ingest/try?key=abc&a=1".to_vec());
+        assert_eq!(Schemes::default().shown("try", &header).1, format!("/ingest/try?key={MASK}&a=1"));
     }
 
     #[test]

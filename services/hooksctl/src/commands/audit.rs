@@ -23,8 +23,8 @@ pub struct Args {
     /// TYPE:ID, or id of a subscription or delivery
     #[arg(long, value_name = "TARGET")]
     target: Option<String>,
-    /// done or refused
-    #[arg(long, value_parser = ["done", "refused"], hide_possible_values = true)]
+    /// done or rejected
+    #[arg(long, value_parser = ["done", "rejected"], hide_possible_values = true)]
     outcome: Option<String>,
     #[command(flatten)]
     window: Window,
@@ -124,7 +124,7 @@ fn row(one: &Value) -> String {
     let metadata = one.get("metadata").filter(|metadata| !metadata.is_null());
     [
         moment(one, "at").unwrap_or_default(),
-        format!("{:<7}", shown("outcome")),
+        format!("{:<8}", shown("outcome")),
         shown("action"),
         target(one),
         shown("actor"),

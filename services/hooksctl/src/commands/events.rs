@@ -14,7 +14,7 @@ use crate::server::{Endpoint, EventPage, Pages, Query};
 use crate::stream::{BodyOf, Message};
 use anyhow::Result;
 use hooks_core::event::Header;
-use hooks_verify::is_sensitive_header;
+use hooks_verify::{is_sensitive_header, mask};
 use serde_json::Value;
 use std::borrow::Cow;
 
@@ -267,7 +267,9 @@ async fn show_text(endpoint: &Endpoint, event: &EventName, message: &Message) ->
     ])?;
     line("")?;
     let header = |(name, value): &Header| {
-        let [name, value] = [name, value].map(|bytes| printable(&String::from_utf8_lossy(bytes)));
+        let name = printable(&String::from_utf8_lossy(name));
+        // Proxies repeat the URL in headers such as X-Original-Uri.
+        let value = printable(&mask::target(value));
         let value = if is_sensitive_header(&name) { "***" } else { &value };
         format!("{} {value}", paint.paint(Colour::Faint, &format!("{name}:")))
     };

@@ -211,6 +211,9 @@ async fn key_of_try_is_masked_wherever_events_are_shown() {
         let output = project.run(command).await.expect_success();
         assert!(!output.stdout.contains(key), "{command:?}: {}", output.stdout);
     }
+    assert_eq!(send(&to, "POST", &[("X-Original-Uri", to.as_str())], b"[]").await.status, 202);
+    let shown = project.run(&["events", "show", "try/2"]).await.expect_success().stdout;
+    assert!(!shown.contains(key) && shown.matches("key=***").count() == 2, "{shown}");
     let logs = stop(dev).await;
     assert_eq!(logs.matches(key).count(), 2, "the address and the curl command: {logs}");
 }

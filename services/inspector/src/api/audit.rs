@@ -19,7 +19,7 @@ const ACTOR: Parameter =
     ("actor", "Only this actor: an email address, `token NAME`, or the id of a user, token or session");
 const ACTION: Parameter = ("action", "Only this action, or a group that ends with a dot, such as `token.`");
 const TARGET: Parameter = ("target", "Only this target, as `<type>:<id>`");
-const OUTCOME: Parameter = ("outcome", "Only this outcome: `done` or `refused`");
+const OUTCOME: Parameter = ("outcome", "Only this outcome: `done` or `rejected`");
 const SINCE: Parameter = ("since", "Recorded at or after this time (RFC 3339)");
 const UNTIL: Parameter = ("until", "Recorded before this time (RFC 3339)");
 const LIMIT: Parameter = ("limit", "Maximum number of results per page, 1 to 500. Default: 100");
@@ -28,6 +28,9 @@ const CURSOR: Parameter =
 pub const QUERY: &[Parameter] = &[ACTOR, ACTION, TARGET, OUTCOME, SINCE, UNTIL, LIMIT, CURSOR];
 const FORMAT: Parameter = ("format", "`csv` (default) or `jsonl`");
 pub const EXPORT_QUERY: &[Parameter] = &[ACTOR, ACTION, TARGET, OUTCOME, SINCE, UNTIL, FORMAT];
+
+/// The outcome `rejected` as the table stores it.
+const STORED_REJECTED: &str = "refused";
 
 /// Rows per statement of an export.
 const BATCH: i64 = 500;
@@ -52,7 +55,7 @@ pub struct AuditEvent {
     pub request_id: Option<String>,
     /// For example `token.create`.
     pub action: String,
-    /// `done` or `refused`.
+    /// `done` or `rejected`.
     pub outcome: String,
     pub target_type: String,
     pub target_id: String,
@@ -87,7 +90,7 @@ impl From<AuditRow> for AuditEvent {
             address: row.address.map(|address| address.to_string()),
             request_id: row.request_id,
             action: row.action,
-            outcome: row.outcome,
+            outcome: if row.outcome == STORED_REJECTED { "rejected".to_owned() } else { row.outcome },
             target_type,
             target_id,
             affected: row.affected,
@@ -109,10 +112,12 @@ pub struct AuditList {
 pub fn ask(call: &Call, limit: i64) -> Result<AuditQuery, Error> {
     let actor = call.query.text("actor")?;
     let actor_id: Option<Uuid> = actor.as_deref().and_then(|text| text.parse().ok());
-    let outcome = call.query.get("outcome").map(str::to_owned);
-    if outcome.as_deref().is_some_and(|text| !matches!(text, "done" | "refused")) {
-        return Err(Error::invalid("outcome: must be done or refused"));
-    }
+    let outcome = match call.query.get("outcome") {
+        None => None,
+        Some("done") => Some("done".to_owned()),
+        Some("rejected") => Some(STORED_REJECTED.to_owned()),
+        Some(_) => return Err(Error::invalid("outcome: must be done or rejected")),
+    };
     Ok(AuditQuery {
         actor: actor.filter(|_| actor_id.is_none()),
         actor_id,

@@ -6,6 +6,7 @@ use crate::http::{Answer, Call, Pairs};
 use crate::moment::Moment;
 use crate::ops::events::{EventQuery, list as list_events};
 use crate::ops::push::event_replay::To;
+use crate::schemes::MASK;
 use crate::search::Search;
 use crate::store;
 use crate::store::deliveries::Delivery;
@@ -211,7 +212,7 @@ pub async fn show(call: Call) -> Result<Answer, Error> {
     let schemes = &call.state.schemes;
     let headers = event.headers.iter().map(|header| {
         let (name, value) = schemes.shown(&event.source, header);
-        HeaderView { masked: schemes.hides_header(&event.source, &name), name, value }
+        HeaderView { masked: value.contains(MASK), name, value }
     });
     let view = EventDetail {
         headers: headers.collect(),

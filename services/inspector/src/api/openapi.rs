@@ -171,7 +171,7 @@ fn query_schema(name: &str) -> Value {
         "from" | "to" | "since" | "until" => return json!({"type": "string", "format": "date-time"}),
         "state" => &super::deliveries::STATES,
         "push" => &super::events::PUSH,
-        "outcome" => &["done", "refused"],
+        "outcome" => &["done", "rejected"],
         "format" => &["csv", "jsonl"],
         "span" => &["hour", "day"],
         "kind" => &["pat", "listener", "publish"],

@@ -61,7 +61,7 @@ pub async fn list(call: Call) -> Result<Answer, Error> {
 }
 
 fn filters(call: &Call, filtered: bool) -> Markup {
-    let outcomes = [("", "All"), ("done", "Done"), ("refused", "Refused")];
+    let outcomes = [("", "All"), ("done", "Done"), ("rejected", "Rejected")];
     // Links can ask for a single action, which is not one of the groups.
     let asked = call.query.get("action");
     let single = asked.filter(|action| GROUPS.iter().all(|(group, _)| group != action));
@@ -88,16 +88,16 @@ fn detail<'a>(event: &'a AuditEvent, name: &str) -> Option<&'a str> {
 }
 
 fn row(event: &AuditEvent, names: &HashMap<String, String>) -> Markup {
-    let refused = event.outcome == "refused";
+    let rejected = event.outcome == "rejected";
     let name_of = |id: &str| names.get(&id.to_lowercase()).cloned();
     let actor = name_of(&event.actor).unwrap_or_else(|| event.actor.clone());
     let target_name = name_of(&event.target_id);
     html! { tr {
         td { (exact(event.at.0)) }
         td.wrap title=(format!("{} {}", event.action, event.target_id)) {
-            @if refused { (sign(Tone::Bad)) " " }
+            @if rejected { (sign(Tone::Bad)) " " }
             a href=(format!("/audit?actor={}", encode(&event.actor))) title=(event.actor) { strong { (actor) } }
-            " " (phrase(event, refused)) " " (target(event, target_name.as_deref()))
+            " " (phrase(event, rejected)) " " (target(event, target_name.as_deref()))
             @if event.action == "event.replay_to_listeners" { " to its listeners" }
         }
         td { (event.address.as_deref().unwrap_or("–")) }
@@ -109,9 +109,9 @@ fn row(event: &AuditEvent, names: &HashMap<String, String>) -> Markup {
 }
 
 /// What somebody did, as the middle of a sentence between their name and the target.
-fn phrase(event: &AuditEvent, refused: bool) -> String {
+fn phrase(event: &AuditEvent, rejected: bool) -> String {
     let text = match event.action.as_str() {
-        "session.create" if refused => "failed to sign in as",
+        "session.create" if rejected => "failed to sign in as",
         "session.create" => "signed in",
         "session.delete" => "signed out",
         "user.create" => "created an account",
@@ -119,11 +119,11 @@ fn phrase(event: &AuditEvent, refused: bool) -> String {
         "user.deactivate" => "deactivated",
         "user.reactivate" => "reactivated",
         "user.password_reset" => "set a new password for",
-        "user.password_change" | "device_pairing.approve" if refused => "entered a wrong password",
+        "user.password_change" | "device_pairing.approve" if rejected => "entered a wrong password",
         "user.password_change" => "changed their password",
         "invite.create" => "created an invite",
         "invite.revoke" => "revoked an invite",
-        "invite.consume" if refused => "used an invalid invite",
+        "invite.consume" if rejected => "used an invalid invite",
         "invite.consume" => "accepted an invite",
         "token.create" => "created the token",
         "token.revoke" => "revoked the token",

@@ -30,7 +30,7 @@ fn command(call: &Call, event: &Event, is_whole: bool) -> (String, bool) {
     let mut out = format!("curl -X {}", event.method);
     for header in &event.headers {
         let (name, value) = call.state.schemes.shown(&event.source, header);
-        if value != MASK && !LEFT_OUT.contains(&name.to_ascii_lowercase().as_str()) {
+        if !value.contains(MASK) && !LEFT_OUT.contains(&name.to_ascii_lowercase().as_str()) {
             out.push_str(&format!(" \\\n  -H {}", quote(&format!("{name}: {value}"))));
         }
     }

@@ -52,7 +52,7 @@ pub fn of_event(push: &PushState) -> Markup {
         (_, _, 2..) => return html! { (sign(Tone::Good)) " Delivered to " (push.delivered) " subscriptions" },
         (_, _, 1) => return html! { (sign(Tone::Good)) " Delivered" },
         _ if push.cancelled > 0 => return html! { (sign(Tone::Idle)) " Cancelled" },
-        _ => return html! { span.faint { "No subscription" } },
+        _ => return html! { span.faint { "No matching subscription" } },
     };
     // Narrow screens leave out the word, as the sign says the same.
     html! { (sign(tone)) " " span.state { (state) } (push.subscription.as_deref().unwrap_or_default()) " " (said.unwrap_or_default()) }
@@ -108,7 +108,7 @@ mod tests {
             told(PushState { delivered: 2, ..PushState::default() }),
             "✓ Delivered to 2 subscriptions"
         );
-        assert_eq!(told(PushState::default()), "No subscription");
+        assert_eq!(told(PushState::default()), "No matching subscription");
     }
 
     #[test]

@@ -17,6 +17,7 @@ use crate::phrases::counted;
 use crate::store::deliveries::DeliveryFilter;
 use crate::store::listeners::Instance;
 use crate::store::rejected::{MAX_STORED, Recent};
+use crate::store::sources::IngestProblem;
 use crate::store::{self};
 use hooks_core::config::SYSTEM_SOURCE;
 use maud::{Markup, html};
@@ -94,6 +95,10 @@ impl Status {
     /// What needs attention, or one line that says that nothing does.
     async fn findings(&self, call: &Call) -> Result<Markup, Error> {
         let mut trouble = self.service_trouble();
+        if call.who.is_admin() {
+            let problems = store::sources::ingest_problems(&*call.session().await?).await?;
+            trouble.extend(problems.iter().map(ingest_trouble));
+        }
         for row in self.board.rows.iter().filter(|row| needs_attention(&row.one)) {
             // The last response takes a query, so only the visible lines have it.
             let detailed = trouble.len() < MOST_FINDINGS;
@@ -255,6 +260,16 @@ fn is_missing(one: &Instance, all: &[Instance]) -> bool {
     let replaces =
         |other: &Instance| other.alive && other.service == one.service && other.started_at > one.seen_at;
     !one.alive && !all.iter().any(replaces)
+}
+
+fn ingest_trouble(one: &IngestProblem) -> Markup {
+    let words = html! {
+        strong { (one.name) }
+        @if one.is_outbox { " Outbox is failing: " } @else { " Recovery failed: " }
+        (one.problem.trim_end_matches('.')) "."
+        @if !one.is_outbox { " Retry with " code { "hooksctl sources recover " (one.name) } "." }
+    };
+    finding(Tone::Bad, words, html! {})
 }
 
 async fn subscription_trouble(call: &Call, row: &Row, detailed: bool) -> Result<Markup, Error> {

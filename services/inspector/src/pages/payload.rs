@@ -93,7 +93,7 @@ fn headers(call: &Call, event: &Event, finder: &Finder<'_>) -> Markup {
             @let (name, value) = call.state.schemes.shown(&event.source, header);
             div {
                 span.key { (name) } ": "
-                @if value == MASK { span.faint title="A credential, not shown" { (value) } }
+                @if value.contains(MASK) { span.faint title="A credential, not shown" { (value) } }
                 @else { (finder.link(&format!("headers.{}", name.to_ascii_lowercase()), &value, "string", &value)) }
                 "\n"
             }

@@ -19,6 +19,14 @@ hooks_core::statements! {
     HANDSHAKES = "select at, kind, outcome from handshakes where source = $1 order by id desc limit 20";
     /// When the provider of source $1 sent its secret in a handshake, and until when it may replace it.
     CAPTURED = "select captured_at, renewable_until from captured_secrets where source = $1";
+    /// Failing outboxes and recoveries. Older rows belong to those that are no longer configured.
+    INGEST_PROBLEMS =
+        "select true as is_outbox, name, problem from outboxes
+         where problem is not null and seen_at > now() - interval '1 minute'
+         union all
+         select false, source, problem from recoveries
+         where problem is not null and ran_at > now() - interval '25 hours'
+         order by is_outbox desc, name";
 }
 
 /// The newest sequence of a source, and when it arrived.
@@ -74,4 +82,17 @@ pub struct Captured {
 /// Information about the secret that a source's provider sent.
 pub async fn captured(db: &Session, source: &str) -> Result<Option<Captured>> {
     Ok(db.find(CAPTURED, &[&source]).await?)
+}
+
+/// Why ingest cannot move the events of an outbox, or recover those of a source.
+#[derive(Debug, FromRow)]
+pub struct IngestProblem {
+    pub is_outbox: bool,
+    /// The outbox or the source.
+    pub name: String,
+    pub problem: String,
+}
+
+pub async fn ingest_problems(db: &Session) -> Result<Vec<IngestProblem>> {
+    Ok(db.list(INGEST_PROBLEMS, &[]).await?)
 }

@@ -234,3 +234,16 @@ async fn every_action_and_sign_in_is_audited_without_secrets() {
     let again = json!({"email": "ada@example.com", "password": "a phrase of her own"});
     browser_of(&story.desk.call(As::Nobody, "POST", "/api/auth/login", again).await);
 }
+
+#[tokio::test]
+async fn failed_sign_in_has_the_outcome_rejected() {
+    let desk = Desk::open().await;
+    let ada = desk.person("admin", "ada@example.com", &[]).await;
+    let wrong = json!({"email": "ada@example.com", "password": "not her password"});
+    assert_eq!(desk.call(As::Nobody, "POST", "/api/auth/login", wrong).await.status, 401);
+    let found = done(&desk.get(As::Browser(&ada), "/api/audit?outcome=rejected").await);
+    assert_eq!(found["events"].as_array().map(Vec::len), Some(1), "{found}");
+    assert_eq!(found["events"][0]["outcome"], "rejected");
+    let page = desk.get(As::Browser(&ada), "/audit?outcome=rejected").await.text();
+    assert!(page.contains("failed to sign in as"), "{page}");
+}

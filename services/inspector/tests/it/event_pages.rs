@@ -258,7 +258,7 @@ async fn list_shows_the_result_of_each_event_in_words() {
         &[
             "four",
             "alpha #4",
-            "No subscription",
+            "No matching subscription",
             "three",
             "Delivered to 2 subscriptions",
             "two",

@@ -140,3 +140,29 @@ async fn process_that_was_replaced_needs_no_attention() {
     run(&desk, "ingest", "4 minutes", "0 s").await;
     assert!(!overview(&desk, &ada).await.contains("attention"));
 }
+
+#[tokio::test]
+async fn failing_outbox_and_recovery_need_an_administrators_attention() {
+    let desk = Desk::open().await;
+    let ada = desk.person("admin", "ada@example.com", &[]).await;
+    let mem = desk.person("member", "mem@example.com", &["alpha"]).await;
+    desk.store("alpha", "10 minutes", &[EVENT]).await;
+    for sql in [
+        "insert into outboxes (name, seen_at, problem)
+         values ('shop', now(), 'cannot connect'), ('fine', now(), null), ('removed', now() - interval '1 hour', 'old')",
+        "insert into recoveries (source, ran_at, problem)
+         values ('alpha', now(), 'invalid token'), ('beta', now(), null), ('removed', now() - interval '2 days', 'old')",
+    ] {
+        desk.db.execute(sql, &[]).await;
+    }
+    let page = overview(&desk, &ada).await;
+    for text in [
+        "2 things need attention",
+        "shop</strong> Outbox is failing: cannot connect.",
+        "alpha</strong> Recovery failed: invalid token.",
+        "hooksctl sources recover alpha",
+    ] {
+        assert!(page.contains(text), "{text}: {page}");
+    }
+    assert!(!overview(&desk, &mem).await.contains("attention"));
+}

@@ -111,7 +111,7 @@ async fn requests_stay_cheap_with_a_million_events_and_half_a_million_deliveries
         "/api/deliveries?limit=500",
         "/api/deliveries?subscription=sub_busy&limit=500",
         "/api/deliveries?state=cancelled",
-        "/api/audit?outcome=refused",
+        "/api/audit?outcome=rejected",
         "/api/audit?limit=500",
     ] {
         walker.leaf_through(&admin, path, 5).await;
