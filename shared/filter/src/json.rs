@@ -1,5 +1,5 @@
 //! JSON text with an index of its values. `serde_json` checks the text; the index then makes it possible to visit values
-//! without parsing them again, in any depth and without recursion.
+//! without parsing them again, at any depth and without recursion.
 
 use crate::number::Number;
 use crate::scalar::Scalar;
@@ -236,7 +236,7 @@ impl fmt::Display for Node<'_> {
     }
 }
 
-/// The contents of a JSON string. Half a surrogate pair stays what it is, so the result may not be UTF-8.
+/// The contents of a JSON string. Unpaired surrogates are preserved, so the result may not be UTF-8.
 fn unescape(quoted: &[u8]) -> Cow<'_, [u8]> {
     struct Contents;
     impl Visitor<'_> for Contents {

@@ -24,7 +24,7 @@ impl<'a> Number<'a> {
         };
         let last = digits.iter().rposition(|byte| matches!(byte, b'1'..=b'9')).unwrap_or(first);
         let point = digits.iter().position(|byte| *byte == b'.').unwrap_or(digits.len());
-        // In 0.05, the zero after the point makes the number smaller. The point itself is no digit.
+        // In 0.05, the zero after the point makes the number smaller. The point itself is not a digit.
         let shift = if first < point { point - first } else { first - point - 1 } as i64;
         let shift = if first < point { shift } else { -shift };
         Self {

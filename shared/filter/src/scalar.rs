@@ -12,7 +12,7 @@ pub enum Scalar<'a> {
 }
 
 impl Scalar<'_> {
-    /// Only numbers with numbers and strings with strings have an order.
+    /// Only two numbers or two strings can be ordered.
     pub fn order(&self, other: &Scalar<'_>) -> Option<Ordering> {
         match (self, other) {
             (Scalar::Number(one), Scalar::Number(other)) => Some(one.cmp(other)),

@@ -45,7 +45,7 @@ pub enum Operator {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Value {
     pub text: String,
-    /// Then `1000` is only the string. Otherwise, it is the number or the string.
+    /// A quoted `1000` matches only the string. Unquoted, it also matches the number.
     pub quoted: bool,
 }
 
@@ -301,7 +301,7 @@ impl Test {
             Self::Compare(operator, value) => (operator, value),
         };
         let text = serde_json::Value::from(value.text.as_str()).to_string();
-        // What the bare value is in JSON, if it is not only text.
+        // The unquoted value as JSON, if it can be something other than a string.
         let other = serde_json::from_str::<&RawValue>(&value.text).ok().map(RawValue::get);
         let other = other.filter(|json| may_be_number && !value.quoted && !json.starts_with(['{', '[', '"']));
         let number = || other.filter(|json| json.starts_with(|c: char| c == '-' || c.is_ascii_digit()));
@@ -322,7 +322,7 @@ impl Test {
     }
 }
 
-/// A filter while it grows.
+/// A filter under construction.
 enum Tree {
     /// JSON.
     Leaf(String),

@@ -15,7 +15,7 @@ use tokio::task::JoinSet;
 #[derive(Debug)]
 pub struct Movers {
     ingest: Ingest,
-    /// Of the relay's database, for reports.
+    /// Connections to the relay's database, for status reports.
     pool: Pool,
     tasks: Mutex<JoinSet<()>>,
 }
@@ -27,7 +27,7 @@ impl Movers {
         Ok(movers)
     }
 
-    /// Starts all tasks again, with another configuration. They can end at any point, because a repeated move is
+    /// Restarts all tasks with a new configuration. Stopping them is always safe, because a repeated move is
     /// recognised.
     pub async fn restart(&self, config: &Config) -> Result<(), Refused> {
         let targets = targets(config)?;

@@ -27,12 +27,12 @@ const LOCK_INTERVAL: Duration = Duration::from_secs(2);
 const LOCKED: &str = "another session holds the outbox's lock: list each database in one outbox of one deployment, and \
                       connect without a transaction pooler";
 const SILENCE: Duration = Duration::from_secs(40);
-/// The most events and bytes that a batch takes. A single event may be larger.
+/// Maximum events and bytes per batch. A single event may be larger.
 const MAX_ROWS: i64 = 500;
 const MAX_BYTES: i64 = 4 << 20;
-/// After this many deleted rows, the partitions take turns.
+/// Switch to the other partition after this many deleted rows.
 const TURN: usize = 10_000;
-/// How often to report that the outbox works, and to write the rights again, in case the outbox is new.
+/// How often to report that the outbox works, and to rewrite the permissions, in case the outbox is new.
 const CHECK_INTERVAL: Duration = Duration::from_secs(5);
 /// Indexes are always used, because the outbox may have grown since the statements were planned.
 const SESSION: SessionOptions =
@@ -138,7 +138,7 @@ impl Mover {
                     continue;
                 }
             };
-            // Without room in memory, the next batch takes the rest.
+            // If the memory budget is used up, the next batch takes the rest.
             let Ok(hold) = self.ingest.budget.reserve(event.body.len() as u64) else { break };
             keys.push(key);
             storing.push(self.ingest.commit(event, hold, began));
@@ -200,7 +200,7 @@ impl Mover {
         Ok(())
     }
 
-    /// Tells `hooksctl doctor` whether the outbox works, unless there is a report younger than `keep`.
+    /// Records the status for `hooksctl doctor` and the overview, unless there is a report newer than `keep`.
     async fn report(&self, problem: Option<&str>, keep: Duration) {
         let stored = async {
             self.pool
@@ -229,7 +229,7 @@ fn explain(error: &StoreError) -> String {
     }
 }
 
-/// Waits for a notification of a publisher. In the relay's own database there are others.
+/// Waits for a publisher's notification. The relay's own database also sends unrelated ones.
 async fn published(hints: &mut mpsc::Receiver<Hint>) {
     while let Some(hint) = hints.recv().await {
         if matches!(hint, Hint::Outbox | Hint::Everything) {

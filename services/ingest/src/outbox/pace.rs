@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 /// Events per second from which polling costs less than notifications.
 const BUSY: usize = 100;
 const SECOND: Duration = Duration::from_secs(1);
-/// For how long publishers send notifications. If ingest is away, they soon send none.
+/// For how long publishers send notifications. If ingest is down, they stop after this time.
 const LEASE: Duration = Duration::from_secs(10);
 /// The time between two polls under load.
 const SHORT: Duration = Duration::from_millis(5);
@@ -24,7 +24,7 @@ impl Pace {
         Self { window: now, moved: 0, busy_until: now, announced: None }
     }
 
-    /// Counts moved events. If publishers must be told, returns for how long they send notifications from now on.
+    /// Counts moved events. Returns how long publishers should keep notifying, if that needs an update.
     pub fn count(&mut self, moved: usize, now: Instant) -> Option<Duration> {
         if now - self.window > SECOND {
             (self.window, self.moved) = (now, 0);

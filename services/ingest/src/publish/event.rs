@@ -13,9 +13,9 @@ use sha2::{Digest, Sha256};
 use std::net::IpAddr;
 use std::time::Duration;
 
-/// The most bytes in an event's type or key.
+/// Maximum bytes in an event's type or key.
 const MAX_TEXT: usize = 255;
-/// The most bytes in all headers that the application sets.
+/// Maximum bytes in all headers that the application sets.
 const MAX_HEADERS: usize = 16 * 1024;
 /// Headers that describe the body or the connection.
 const RESERVED: [&str; 5] = ["content-type", "content-length", "transfer-encoding", "host", "connection"];

@@ -11,7 +11,7 @@ use time::OffsetDateTime;
 pub const MAX_REQUESTS: u32 = 1_000;
 /// Time per run. Less than the ten minutes for which GitHub accepts the token of an app.
 const MAX_TIME: Duration = Duration::from_secs(480);
-/// A page of a hundred large events.
+/// Enough for a page of a hundred large events.
 const MAX_ANSWER_BYTES: usize = 64 << 20;
 /// How long to wait when a provider limits requests but names no time.
 const USUAL_WAIT: Duration = Duration::from_secs(60);
@@ -30,7 +30,7 @@ pub enum Stop {
     /// The provider rejects this one request.
     #[error("the provider answers {0}")]
     Rejected(StatusCode),
-    /// The configuration does not fit what the provider has.
+    /// The configuration does not match the provider's settings.
     #[error("{0}")]
     Setup(String),
     #[error("the provider's API cannot be used: {0}")]

@@ -1,4 +1,4 @@
-//! Recovers events that a provider could not deliver, because ingest, its database or the network was away. Lists what
+//! Recovers events that a provider could not deliver, because ingest, its database or the network was down. Lists what
 //! the provider has sent, and asks again for what is missing from the log. The events arrive like any other.
 
 mod api;
@@ -25,10 +25,10 @@ use time::OffsetDateTime;
 use tokio::task::JoinSet;
 use tokio_postgres::Row;
 
-/// How often to look for requests of `hooksctl sources recover` and for sources whose time has come.
+/// How often to look for requests of `hooksctl sources recover` and for sources that are due.
 const TICK: Duration = Duration::from_secs(1);
 const RECONNECT: Duration = Duration::from_secs(5);
-/// How long to wait after the API could not be reached. The network may be away, and events with it.
+/// How long to wait after the API could not be reached. The network may be down, so events may be missing.
 const RETRY: Duration = Duration::from_secs(30);
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(15);
 
@@ -128,7 +128,7 @@ impl Recovery {
         all.iter().filter(|source| source.recover.is_some()).cloned().collect()
     }
 
-    /// Runs while the connection lasts. A new one means that ingest or its database was away, so it begins by checking
+    /// Runs while the connection lasts. A new one means that ingest or its database was down, so it begins by checking
     /// every source.
     async fn serve(&self) -> Result<(), StoreError> {
         if self.sources().is_empty() {
@@ -208,7 +208,7 @@ impl Recovery {
             let until = if dry { wish.since } else { wish.since.min(state.pass.until) };
             state.pass = Pass { until, began_at: None, cursor: None };
         }
-        // An operator waits for a rate limit, but not for the pause after a failure.
+        // A manual run respects rate limits, but skips the pause after a failure.
         let (report, stop) = match state.not_before.filter(|_| state.must_wait() && state.problem.is_none()) {
             Some(at) => {
                 let wait = (at - state.now).try_into().unwrap_or(RETRY);

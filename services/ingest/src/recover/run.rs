@@ -14,7 +14,7 @@ use serde::Serialize;
 use std::collections::{BTreeMap, HashSet};
 use time::{Duration, OffsetDateTime};
 
-/// Requests that are left for asking when the list of deliveries is long.
+/// Requests reserved for redeliveries when the list of deliveries is long.
 const FOR_ASKING: u32 = MAX_REQUESTS / 2;
 /// How long before a listed delivery its event can have arrived. The delivery may be a redelivery, which GitHub allows for
 /// three days, and GitHub Enterprise Server for seven.
@@ -38,16 +38,16 @@ pub struct Pass {
 pub struct Report {
     pub sent: usize,
     pub stored: usize,
-    /// To ask for, or to store.
+    /// Events to request again or to store.
     pub missing: usize,
     pub asked: usize,
     /// Fetched from the API.
     pub fetched: usize,
-    /// Not asked for, because ingest rejected it.
+    /// Skipped, because ingest rejected it.
     pub rejected: usize,
-    /// Not asked for, because it is older than the source's retention.
+    /// Skipped, because it is older than the source's retention.
     pub expired: usize,
-    /// Not asked for again after three times.
+    /// Abandoned after three requests.
     pub abandoned: usize,
     /// Why the run ended early.
     pub stopped: Option<String>,
@@ -71,7 +71,7 @@ pub struct Run<'a> {
 }
 
 impl Run<'_> {
-    /// Checks the list as far as the requests suffice, then asks for what is missing.
+    /// Checks the list up to the request limit, then asks for what is missing.
     pub async fn go(&mut self, pass: &mut Pass) -> Result<(), Stop> {
         let began_at = *pass.began_at.get_or_insert(self.now);
         if let Provider::Stripe { hook } = self.provider {
@@ -110,7 +110,7 @@ impl Run<'_> {
         }
     }
 
-    /// Leaves only those to ask for. Of several attempts for one event, the newest counts, which comes first.
+    /// Keeps only the deliveries to recover. Uses the newest attempt of each event, which is listed first.
     async fn missing(&mut self, mut sent: Vec<Sent>) -> Result<Vec<Sent>, Stop> {
         sent.retain(|one| self.seen.insert(one.id.clone()));
         self.report.sent += sent.len();

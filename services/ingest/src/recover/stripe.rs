@@ -1,4 +1,4 @@
-//! Events in Stripe's API. Stripe retries for three days and lists events for thirty. It repeats none on request, so
+//! Events in Stripe's API. Stripe retries for three days and lists events for thirty. It does not redeliver on request, so
 //! ingest stores what the API returns.
 
 use super::api::{Api, Sent, SentPage, Stop};
@@ -8,7 +8,7 @@ use serde::de::DeserializeOwned;
 use serde_json::value::RawValue;
 use time::{Duration, OffsetDateTime};
 
-/// The most types that the API accepts as a filter.
+/// Maximum number of types that the API accepts as a filter.
 const MAX_TYPES: usize = 20;
 /// The first attempt for a newer event may still be on its way.
 const FIRST_ATTEMPT: Duration = Duration::MINUTE;
