@@ -1,5 +1,5 @@
 //! `fanout`: stores a burst of events for one, a thousand and ten thousand listeners of a source, and measures until all
-//! of them have every event.
+//! of them have every event. Then sends ten events per second, and measures from each request to each listener.
 
 use crate::listener::Listeners;
 use crate::load;
@@ -7,11 +7,21 @@ use crate::meter::Meter;
 use crate::options::{Options, Side};
 use crate::relay::{Relay, stop};
 use crate::report::{Report, Values, counted};
+use crate::tail_latency::percentiles;
 use hooks_core::service::raise_descriptors;
 use std::net::SocketAddr;
 use std::slice;
+use std::time::{Duration, Instant};
 
 const MESSAGES: usize = 400_000;
+const PAUSE: Duration = Duration::from_millis(100);
+
+/// How to send how many events.
+#[derive(Clone, Copy)]
+enum Events {
+    Burst(usize),
+    Paced(usize),
+}
 
 pub async fn run(options: &Options) {
     let relay = Relay::new().await;
@@ -20,37 +30,59 @@ pub async fn run(options: &Options) {
     // Each listener takes two file descriptors of hooks-subscribe.
     let most = usize::try_from(raise_descriptors() / 2).map_or(usize::MAX, |half| half.saturating_sub(200));
     let mut report = Report::new(options);
-    for listeners in [1, 1_000, 10_000].into_iter().filter(|listeners| *listeners <= messages) {
+    let bursts = [1, 1_000, 10_000].into_iter().filter(|listeners| *listeners <= messages);
+    let bursts =
+        bursts.map(|listeners| (listeners, Events::Burst((messages / listeners).clamp(1, 2_000)), "a burst"));
+    let paced =
+        (1_000, Events::Paced(options.seconds.div_duration_f64(PAUSE) as usize), "10 events per second");
+    for (listeners, events, load) in bursts.chain([paced]) {
         let listeners = listeners.min(most);
-        let events = (messages / listeners).clamp(1, 2_000);
         let measure = async |side: &Side| match side {
             Side::Build(build) => {
                 let subscribe = relay.start(build).await;
                 let services =
                     [("ingest", slice::from_ref(&ingest)), ("subscribe", slice::from_ref(&subscribe))];
                 let (to, from) = (ingest.address().await, subscribe.address().await);
-                let values = burst(to, from, listeners, events, relay.meter(&services)).await;
+                let values = stream(to, from, listeners, events, relay.meter(&services)).await;
                 stop(&subscribe).await;
                 values
             }
-            Side::Peer(address) => burst(*address, *address, listeners, events, options.peer_meter()).await,
+            Side::Peer(address) => stream(*address, *address, listeners, events, options.peer_meter()).await,
         };
-        report.compare(&counted(listeners, "listener"), &options.sides("hooks-subscribe"), measure).await;
+        let name = format!("{}, {load}", counted(listeners, "listener"));
+        report.compare(&name, &options.sides("hooks-subscribe"), measure).await;
     }
     report.finish();
 }
 
 /// Connects the listeners, and measures how they get the events. `meter` starts when it is first awaited.
-async fn burst(
+async fn stream(
     to: SocketAddr,
     from: SocketAddr,
     listeners: usize,
-    events: usize,
+    events: Events,
     meter: impl Future<Output = Meter<'_>>,
 ) -> Values {
     let connected = Listeners::connect(from, listeners, "latest").await;
     let meter = meter.await;
-    load::burst(to, events).await;
-    connected.wait(events * listeners).await;
-    meter.end((events * listeners) as f64).await
+    match events {
+        Events::Burst(events) => {
+            load::burst(to, events).await;
+            connected.wait(events * listeners).await;
+            meter.end((events * listeners) as f64).await
+        }
+        Events::Paced(events) => {
+            let (mut pace, mut milliseconds) = (tokio::time::interval(PAUSE), Vec::new());
+            for number in 1..=events {
+                pace.tick().await;
+                let sent = Instant::now();
+                load::burst(to, 1).await;
+                let arrivals = connected.wait(number * listeners).await;
+                milliseconds.extend(arrivals.iter().map(|at| (*at - sent).as_secs_f64() * 1000.0));
+            }
+            // Without the rate, which the pause determines.
+            let costs = meter.end((events * listeners) as f64).await.split_off(1);
+            [percentiles(&milliseconds), costs].concat()
+        }
+    }
 }

@@ -3,8 +3,8 @@
 use crate::relay::LISTENER;
 use hooks_testkit::until;
 use std::net::SocketAddr;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
@@ -17,28 +17,36 @@ const PATIENCE: Duration = Duration::from_secs(120);
 /// Listeners that count their messages. Dropping the value disconnects them.
 #[derive(Debug)]
 pub struct Listeners {
-    received: Arc<AtomicUsize>,
+    counts: Arc<Counts>,
     _tasks: JoinSet<()>,
+}
+
+#[derive(Debug, Default)]
+struct Counts {
+    connected: AtomicUsize,
+    messages: AtomicUsize,
+    /// When each read that contained a message ended.
+    reads: Mutex<Vec<Instant>>,
 }
 
 impl Listeners {
     /// Connects listeners of the source `s0`, and returns when all of them are connected.
     pub async fn connect(address: SocketAddr, listeners: usize, since: &str) -> Self {
-        let (received, live) = <(Arc<AtomicUsize>, Arc<AtomicUsize>)>::default();
+        let counts = Arc::<Counts>::default();
         let mut tasks = JoinSet::new();
         for _ in 0..listeners {
-            let stream = open(address, since).await;
-            tasks.spawn(count(stream, live.clone(), received.clone()));
+            tasks.spawn(count(open(address, since).await, counts.clone()));
         }
-        let all = async || live.load(Ordering::Relaxed) == listeners;
+        let all = async || counts.connected.load(Ordering::Relaxed) == listeners;
         until(PATIENCE, "the listeners to be connected", all).await;
-        Self { received, _tasks: tasks }
+        Self { counts, _tasks: tasks }
     }
 
-    /// Waits until they have this many messages together.
-    pub async fn wait(&self, messages: usize) {
-        let all = async || self.received.load(Ordering::Relaxed) >= messages;
+    /// Waits until they have this many messages together. Returns when messages arrived since the last call.
+    pub async fn wait(&self, messages: usize) -> Vec<Instant> {
+        let all = async || self.counts.messages.load(Ordering::Acquire) >= messages;
         until(10 * PATIENCE, "all messages to arrive", all).await;
+        std::mem::take(&mut self.counts.reads.lock().expect("no listener panics"))
     }
 }
 
@@ -51,16 +59,19 @@ async fn open(address: SocketAddr, since: &str) -> TcpStream {
     stream
 }
 
-async fn count(mut stream: TcpStream, live: Arc<AtomicUsize>, received: Arc<AtomicUsize>) {
+async fn count(mut stream: TcpStream, counts: Arc<Counts>) {
     let mut buffer = vec![0; 64 << 10];
     // The end of the last read, in which a line may have begun.
     let mut kept = 0;
     while let Ok(length @ 1..) = stream.read(&mut buffer[kept..]).await {
         if kept == 0 {
-            live.fetch_add(1, Ordering::Relaxed);
+            counts.connected.fetch_add(1, Ordering::Relaxed);
         }
         let end = kept + length;
-        received.fetch_add(memchr::memmem::find_iter(&buffer[..end], DATA).count(), Ordering::Relaxed);
+        if let messages @ 1.. = memchr::memmem::find_iter(&buffer[..end], DATA).count() {
+            counts.reads.lock().expect("no listener panics").push(Instant::now());
+            counts.messages.fetch_add(messages, Ordering::Release);
+        }
         let rest = end.saturating_sub(DATA.len() - 1);
         buffer.copy_within(rest..end, 0);
         kept = end - rest;

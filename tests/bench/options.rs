@@ -63,8 +63,8 @@ pub struct Options {
     /// Number of events, deliveries or messages
     #[arg(long, value_name = "N", value_parser = at_least_one)]
     pub events: Option<usize>,
-    /// Also measure another build of the service: the path of its program
-    #[arg(long, value_name = "PATH")]
+    /// Also measure another build: the directory with its programs
+    #[arg(long, value_name = "DIR", value_parser = directory)]
     pub against: Option<String>,
     /// Also measure another server (compare/README.md)
     #[arg(long, value_name = "NAME=ADDRESS", value_parser = peer)]
@@ -110,7 +110,7 @@ impl Options {
 
     /// The builds to measure, with their names in the results.
     pub fn builds(&self, service: &str) -> Vec<(String, String)> {
-        let other = self.against.iter().map(|path| ("other build".to_owned(), path.clone()));
+        let other = self.against.iter().map(|path| ("other build".to_owned(), format!("{path}/{service}")));
         std::iter::once(("this build".to_owned(), service.to_owned())).chain(other).collect()
     }
 
@@ -133,6 +133,11 @@ fn at_least_one(text: &str) -> Result<usize, &'static str> {
 
 fn seconds(text: &str) -> Result<Duration, &'static str> {
     at_least_one(text).map(|seconds| Duration::from_secs(seconds as u64))
+}
+
+fn directory(text: &str) -> Result<String, &'static str> {
+    let path = std::fs::canonicalize(text).ok().filter(|path| path.join("hooks-ingest").is_file());
+    path.map(|path| path.display().to_string()).ok_or("expected a directory that contains hooks-ingest")
 }
 
 fn peer(text: &str) -> Result<(String, SocketAddr), &'static str> {

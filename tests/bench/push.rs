@@ -1,4 +1,5 @@
 //! `push`: delivers a backlog of 1.5 KB events to a local receiver that answers at once, with one, two and four workers.
+//! Then delivers events while ingest accepts them.
 
 use crate::load;
 use crate::options::Options;
@@ -22,7 +23,23 @@ pub async fn run(options: &Options) {
         let measure = async |build: &String| drain(&relay, build, workers, backlog, &received).await;
         report.compare(&counted(workers, "worker"), &options.builds("hooks-push-worker"), measure).await;
     }
+    let measure = async |folder: &String| live(&relay, folder, backlog.div_ceil(2), &received).await;
+    report.compare("accepted and delivered, 16 connections", &options.builds(""), measure).await;
     report.finish();
+}
+
+/// Measures from the first webhook until the receiver has the last one.
+async fn live(relay: &Relay, folder: &str, events: usize, received: &AtomicUsize) -> Values {
+    let ingest = [relay.start(&format!("{folder}hooks-ingest")).await];
+    let worker = [relay.start(&format!("{folder}hooks-push-worker")).await];
+    relay.client.batch_execute("vacuum analyze deliveries").await.expect("vacuum");
+    let expected = received.load(Ordering::Relaxed) + events;
+    let meter = relay.meter(&[("ingest", &ingest), ("worker", &worker)]).await;
+    load::burst(ingest[0].address().await, events).await;
+    until(PATIENCE, "the events to arrive", async || received.load(Ordering::Relaxed) >= expected).await;
+    let values = meter.end(events as f64).await;
+    tokio::join!(stop(&ingest[0]), stop(&worker[0]));
+    values
 }
 
 /// Subscribes a receiver that answers at once to the source `s0`. Returns the number of its requests.

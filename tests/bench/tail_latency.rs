@@ -85,7 +85,7 @@ pub async fn until_arrived(
     values
 }
 
-fn percentiles(milliseconds: &[f64]) -> Values {
+pub fn percentiles(milliseconds: &[f64]) -> Values {
     [("p50, ms", 0.5), ("p99, ms", 0.99)]
         .map(|(unit, share)| (unit.to_owned(), percentile(milliseconds, share)))
         .into()
