@@ -164,7 +164,11 @@ impl Stack {
 
     /// Creates a listener token for the source `demo`.
     pub async fn token(&self) -> String {
-        let output = self.hooksctl(&["token", "create", "--scope", "demo"]).await;
+        self.token_for("demo").await
+    }
+
+    pub async fn token_for(&self, source: &str) -> String {
+        let output = self.hooksctl(&["token", "create", "--scope", source]).await;
         output.lines().find(|line| line.starts_with("hk_")).expect("a line with the token").to_owned()
     }
 

@@ -3,6 +3,7 @@
 mod database;
 mod delivery;
 mod first_event;
+mod groups;
 mod manifests;
 mod network;
 mod operation;
@@ -34,6 +35,8 @@ pub const CONCURRENT: &[(&str, Scenario)] = scenarios![
     first_event::production_rejects_development_secrets,
     postgres::promoted_synchronous_standby_has_every_accepted_event,
     postgres::promoted_asynchronous_standby_reuses_no_sequence_number,
+    postgres::failover_behind_pgbouncer_reuses_no_sequence_number,
+    groups::two_clusters_serve_one_address,
     postgres::everything_works_through_pgbouncer,
     postgres::sslmode_decides_how_tls_is_verified,
     postgres::passwords_rotate_by_file_without_restart,

@@ -7,10 +7,13 @@ use crate::load::{self, send_once};
 use crate::report::say;
 use crate::stack::{Stack, image};
 use hooks_testkit::sse::Stream;
-use hooks_testkit::until;
+use hooks_testkit::{port, until};
+use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
 const SECOND: Duration = Duration::from_secs(1);
+const CAUGHT_UP: &str =
+    "select coalesce(bool_and(replay_lsn = pg_current_wal_lsn()), false) from pg_stat_replication";
 const SERVICES: [&str; 5] = ["ingest", "subscribe", "push-worker", "inspector", "receiver"];
 
 /// With synchronous replication, the promoted standby has every accepted event, and the services reconnect to it.
@@ -53,9 +56,7 @@ pub async fn promoted_asynchronous_standby_reuses_no_sequence_number() {
     stack.up(&SERVICES).await;
     let (primary, standby) = (stack.container("postgres").await, stack.container("standby").await);
     load::send(stack.ingest(), "kept", 20, 4).await;
-    let caught_up =
-        "select coalesce(bool_and(replay_lsn = pg_current_wal_lsn()), false) from pg_stat_replication";
-    stack.until_psql(30 * SECOND, caught_up, "t").await;
+    stack.until_psql(30 * SECOND, CAUGHT_UP, "t").await;
     link::cut(&standby, &stack.address(&primary).await).await;
     load::send(stack.ingest(), "lost", 30, 4).await;
     let seen: i64 = head(&stack).await;
@@ -82,6 +83,41 @@ pub async fn promoted_asynchronous_standby_reuses_no_sequence_number() {
     let mut stream = Stream::open(stack.subscribe(), "/subscribe/demo?since=50", &token).await;
     let first = stream.next_message(30 * SECOND).await;
     assert!(first.sequence() > seen, "a listener got a reused sequence number");
+}
+
+/// Behind a pooler, the connections of ingest outlive the primary. Only the statement that stores events can notice
+/// the promotion.
+pub async fn failover_behind_pgbouncer_reuses_no_sequence_number() {
+    let stack = Stack::new(&["standby", "pgbouncer"]);
+    stack.up(&["postgres", "standby", "pgbouncer"]).await;
+    stack.up(&["ingest"]).await;
+    let second = SocketAddr::from(([127, 0, 0, 1], port::free()));
+    stack.compose(&["run", "-d", "--no-deps", "-p", &format!("{second}:8080"), "ingest"]).await;
+    let send = async |prefix: &str| {
+        let (a, b) = (format!("{prefix}-a"), format!("{prefix}-b"));
+        let (mut all, more) =
+            tokio::join!(load::send(stack.ingest(), &a, 20, 4), load::send(second, &b, 20, 4));
+        all.add(more);
+        all
+    };
+    let kept = send("kept").await;
+    let (primary, standby) = (stack.container("postgres").await, stack.container("standby").await);
+    stack.until_psql(30 * SECOND, CAUGHT_UP, "t").await;
+    link::cut(&standby, &stack.address(&primary).await).await;
+    send("lost").await;
+    link::kill(&primary).await;
+    link::heal(&standby).await;
+    promote(&stack).await;
+    let switch = "sed -i s/host=postgres/host=standby/ /etc/pgbouncer/pgbouncer.ini && kill -HUP 1";
+    docker(&["exec", "-u", "root", &stack.container("pgbouncer").await, "sh", "-c", switch]).await;
+    let after =
+        tokio::time::timeout(90 * SECOND, send("after")).await.expect("ingest to use the new primary");
+
+    let stack = stack.database_is("standby");
+    ledger::holds_every_accepted(&stack, "kept", &kept).await;
+    ledger::holds_every_accepted(&stack, "after", &after).await;
+    let numbers = "select min(sequence), max(sequence) from events where delivery_id like 'after-%'";
+    assert_eq!(stack.psql(numbers).await, "1000041|1000080");
 }
 
 async fn head(stack: &Stack) -> i64 {

@@ -1,0 +1,45 @@
+//! Groups of sources on PostgreSQL clusters of their own, behind Caddy. `tests/suite/it/groups.rs` tests nginx.
+
+use crate::load;
+use crate::stack::Stack;
+use hooks_testkit::http::RawConnection;
+use hooks_testkit::{port, process, until};
+use std::net::SocketAddr;
+use std::time::Duration;
+
+const CONFIG: &str = "./deploy/hooks.yaml";
+
+/// `hooksctl` knows only the proxy. Each cluster stores its own source, and works while the other is down.
+pub async fn two_clusters_serve_one_address() {
+    let proxy = SocketAddr::from(([127, 0, 0, 1], port::free()));
+    let group = Stack::new(&[]).set("HOOKS_CONFIG_FILE", CONFIG);
+    let rest = Stack::new(&["groups"])
+        .set("CADDY_PORT", &proxy.port().to_string())
+        .set("GROUP_ADDRESSES", &format!("{} {}", group.ingest(), group.subscribe()));
+    tokio::join!(group.up(&["ingest", "subscribe"]), rest.up(&["ingest", "subscribe", "caddy"]));
+    until(Duration::from_secs(20), "Caddy to listen", async || RawConnection::try_connect(proxy).await).await;
+
+    let (url, config) = (format!("http://{proxy}"), group.root().join(CONFIG));
+    let send_and_tail = async |stack: &Stack, source: &str, count: &str| {
+        let token = stack.token_for(source).await;
+        let env = [
+            ("HOOKS_INGEST", url.as_str()),
+            ("HOOKS_SERVER", &url),
+            ("HOOKS_TOKEN", &token),
+            ("HOOKS_CONFIG", config.to_str().expect("a path in UTF-8")),
+            ("DEMO_WEBHOOK_SECRET", load::SECRET),
+            ("GITHUB_WEBHOOK_SECRET", "development-only-github"),
+        ];
+        process::run("hooksctl", &["send", source], &env, b"").await.expect_success();
+        let tail = ["tail", source, "--since", "0", "--count", count];
+        process::run("hooksctl", &tail, &env, b"").await.expect_success();
+        assert_eq!(
+            stack.psql("select source, count(*) from events group by 1").await,
+            format!("{source}|{count}")
+        );
+    };
+    send_and_tail(&rest, "demo", "1").await;
+    send_and_tail(&group, "github", "1").await;
+    rest.compose(&["stop", "postgres"]).await;
+    send_and_tail(&group, "github", "2").await;
+}
