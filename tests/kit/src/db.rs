@@ -48,6 +48,11 @@ impl TestDb {
         Self { cluster: cluster.clone(), name, idle: Mutex::default() }
     }
 
+    /// The same database on a standby that has been promoted.
+    pub fn after_failover_to(&self, standby: &Cluster) -> Self {
+        Self { cluster: standby.clone(), name: self.name.clone(), idle: Mutex::default() }
+    }
+
     /// The database's name.
     pub fn name(&self) -> &str {
         &self.name

@@ -23,6 +23,7 @@ pub type Feed = (&'static str, fn(&str, &[u8]) -> Headers);
 /// One event as its provider sees it.
 #[derive(Debug)]
 pub struct Sent {
+    client: usize,
     source: &'static str,
     id: String,
     /// The sequence number in the 2xx response.
@@ -120,7 +121,7 @@ impl Client {
     async fn deliver(&mut self, (source, sign): Feed, id: String) -> Sent {
         let headers = sign(&id, id.as_bytes());
         let bytes = request("POST", &format!("/ingest/{source}"), &borrowed(&headers), id.as_bytes());
-        let mut sent = Sent { source, id, accepted: None, unexpected: Vec::new() };
+        let mut sent = Sent { client: self.number, source, id, accepted: None, unexpected: Vec::new() };
         while sent.accepted.is_none() && !self.stop.load(Ordering::SeqCst) {
             match self.attempt(&bytes).await {
                 Some((200..=299, number)) => {
@@ -160,19 +161,23 @@ impl Client {
 }
 
 /// Checks that every accepted event is stored exactly once with the sequence number from its response, that no event is
-/// stored twice, and that all responses were 2xx or 5xx. Returns the number of accepted events.
+/// stored twice, that each client's events keep their order, and that all responses were 2xx or 5xx. Returns the number
+/// of accepted events.
 pub async fn assert_accounts_agree(db: &TestDb, sent: &[Sent]) -> usize {
     let rows = db.query("select source, delivery_id, sequence from events", &[]).await;
     let mut stored: BTreeMap<(String, String), Vec<i64>> = BTreeMap::new();
     for row in &rows {
         stored.entry((row.get(0), row.get(1))).or_default().push(row.get(2));
     }
+    let mut newest = BTreeMap::new();
     for event in sent {
         let numbers = stored.remove(&(event.source.to_owned(), event.id.clone())).unwrap_or_default();
         assert!(numbers.len() <= 1, "stored more than once: {event:?} as {numbers:?}");
         assert_eq!(event.unexpected, Vec::<u16>::new(), "{event:?}");
         if let Some(number) = event.accepted {
             assert_eq!(numbers, [number], "{event:?}");
+            let before = newest.insert((event.client, event.source), number);
+            assert!(before < Some(number), "{event:?} was sent after number {before:?}");
         }
     }
     assert!(stored.is_empty(), "nobody sent {stored:?}");
