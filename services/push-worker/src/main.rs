@@ -3,6 +3,9 @@
 use hooks_core::config::Service;
 use hooks_core::service;
 
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
 #[tokio::main]
 async fn main() -> std::process::ExitCode {
     let about = "Sends stored webhooks to the URLs that subscribe to them";

@@ -104,10 +104,16 @@ impl HeadTap {
             // Skip empty lines before the request line.
             used = bytes.iter().take_while(|byte| matches!(byte, b'\r' | b'\n')).count();
         }
-        for byte in &bytes[used..] {
-            used += 1;
-            head.push(*byte);
-            if *byte == b'\n' && (head.ends_with(b"\n\r\n") || head.ends_with(b"\n\n")) {
+        // Room for an ordinary head, so that it is not copied as it grows.
+        head.reserve(bytes.len().min(1024));
+        for line in bytes[used..].split_inclusive(|byte| *byte == b'\n') {
+            used += line.len();
+            if head.len() + line.len() > MAX_HEAD_BYTES {
+                self.give_up();
+                return used;
+            }
+            head.extend_from_slice(line);
+            if head.ends_with(b"\n\r\n") || head.ends_with(b"\n\n") {
                 let head = std::mem::take(head);
                 self.state = after(&head).unwrap_or(State::Lost);
                 self.waiting += head.len();
@@ -115,10 +121,6 @@ impl HeadTap {
                 if self.waiting > MAX_QUEUED_BYTES {
                     self.give_up();
                 }
-                return used;
-            }
-            if head.len() > MAX_HEAD_BYTES {
-                self.give_up();
                 return used;
             }
         }
