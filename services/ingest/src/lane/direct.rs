@@ -5,30 +5,34 @@ use super::batch::Columns;
 use super::burst::Stored;
 use crate::store;
 use futures_util::join;
+use hooks_core::day::Day;
 use hooks_core::db::Session;
 use std::collections::HashSet;
 use std::sync::{Arc, Weak};
+use std::time::{Duration, Instant};
 use tokio_postgres::types::ToSql;
 use tokio_postgres::{Error, Row, Statement};
 
 const DAY_SECONDS: i64 = 86_400;
+/// How long to lock the heads first after another process has overtaken the statement.
+const LOCK_FOR: Duration = Duration::from_secs(1);
 
 /// The statement of a connection, and how well it works.
 #[derive(Debug, Default)]
 pub struct Direct {
     session: Weak<Session>,
     prepared: Option<Prepared>,
-    /// Batches in a row that it did not store.
-    misses: u32,
-    /// For how many batches to lock the heads first: another process is busy with the same sources.
-    crowded: u32,
+    /// When another process last moved a head while the statement ran.
+    overtaken_at: Option<Instant>,
 }
 
 #[derive(Debug)]
 struct Prepared {
     statement: Statement,
-    /// The longest duplicate window that the statement covers.
-    window_seconds: i64,
+    /// How many days before today the statement covers.
+    back: i64,
+    /// The days that it searches.
+    days: Vec<Day>,
 }
 
 impl Direct {
@@ -42,30 +46,28 @@ impl Direct {
             *self = Self { session: Arc::downgrade(session), ..Self::default() };
         }
         let Some(groups) = Groups::of(jobs) else { return Ok(None) };
-        // After an error, the statement is prepared again: a partition may be gone.
         let window = jobs.iter().map(|job| job.event.window_seconds).max().unwrap_or_default();
-        let prepared = match self.prepared.take().filter(|known| known.window_seconds >= window) {
+        let back = (window + DAY_SECONDS - 1).div_euclid(DAY_SECONDS).max(1);
+        // After an error, the statement is prepared again: a partition may be gone.
+        let prepared = match self.prepared.take().filter(|known| known.back >= back) {
             Some(known) => known,
-            None => Prepared::new(session, window).await?,
+            None => Prepared::new(session, back).await?,
         };
         let columns = Columns::of(jobs);
         let parameters = groups.parameters(&columns);
-        let rows = match self.crowded {
-            0 => session.query(&prepared.statement, &parameters).await?,
-            _ => locked(session, &prepared.statement, &groups.sources, &parameters).await?,
+        let rows = match self.overtaken_at.is_some_and(|at| at.elapsed() < LOCK_FOR) {
+            false => session.query(&prepared.statement, &parameters).await?,
+            true => locked(session, &prepared.statement, &groups.sources, &parameters).await?,
         };
-        let stored = groups.numbered(&rows)?;
-        if stored.iter().all(Option::is_some) {
-            self.prepared = Some(prepared);
-            if self.crowded == 0 {
-                self.misses = 0;
-            }
-            self.crowded = self.crowded.saturating_sub(1);
-            return Ok(Some(stored));
+        if rows.iter().any(|row| row.get::<_, Option<i64>>("before").is_none()) {
+            self.overtaken_at = Some(Instant::now());
         }
-        self.misses = (self.misses + 1).min(6);
-        self.crowded = (1 << self.misses) - 2;
-        Ok(None)
+        // Without any row, the batch has a duplicate or the day has ended. Only the latter is worth a new plan.
+        if !rows.is_empty() || prepared.days == days(session, prepared.back).await? {
+            self.prepared = Some(prepared);
+        }
+        let stored = groups.numbered(&rows)?;
+        Ok(stored.iter().all(Option::is_some).then_some(stored))
     }
 }
 
@@ -93,14 +95,15 @@ async fn locked(
 }
 
 impl Prepared {
-    /// Prepares the statement for today, and for the earlier days that the window needs.
-    async fn new(session: &Session, window_seconds: i64) -> Result<Self, Error> {
-        let back = (window_seconds + DAY_SECONDS - 1).div_euclid(DAY_SECONDS).max(1);
-        let rows = session.rows(store::LOG_DAYS, &[&back]).await?;
-        let days: Vec<_> = rows.iter().map(|row| row.get("day")).collect();
-        let statement = session.prepare(&store::append_once(&days)).await?;
-        Ok(Self { statement, window_seconds: back * DAY_SECONDS })
+    async fn new(session: &Session, back: i64) -> Result<Self, Error> {
+        let days = days(session, back).await?;
+        Ok(Self { statement: session.prepare(&store::append_once(&days)).await?, back, days })
     }
+}
+
+/// Today and `back` earlier days, if they have a partition.
+async fn days(session: &Session, back: i64) -> Result<Vec<Day>, Error> {
+    Ok(session.rows(store::LOG_DAYS, &[&back]).await?.iter().map(|row| row.get("day")).collect())
 }
 
 /// The events of a batch by source.
@@ -145,7 +148,7 @@ impl<'a> Groups<'a> {
     fn numbered(&self, rows: &[Row]) -> Result<Vec<Option<Stored>>, Error> {
         let mut before = vec![None; self.sources.len() + 1];
         for row in rows {
-            before[row.try_get::<_, i64>("place")? as usize] = Some(row.try_get::<_, i64>("before")?);
+            before[row.try_get::<_, i64>("place")? as usize] = row.try_get::<_, Option<i64>>("before")?;
         }
         let stored = self.places.iter().zip(&self.numbers).map(|(place, number)| {
             before[*place as usize].map(|before| Stored { sequence: before + number, is_new: true })

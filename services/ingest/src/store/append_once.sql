@@ -9,8 +9,8 @@
 --
 -- $1 sources, and $2 how many events of each follow. The other parameters have one element per event: $3 the place of
 -- its source in $1, $4 its number among the events of that source, $5 to $18 as $1 to $14 of append.
--- Returns the places of the sources that are stored, and their last sequence numbers before the batch. The rows arrive
--- before the commit, so the result must be read to its end.
+-- Returns the places of the sources that are stored, and their last sequence numbers before the batch. The number is
+-- null if only the first condition failed. The rows arrive before the commit, so the result must be read to its end.
 with log as (
     -- Never runs, but locks `events` before its partitions, as statements that change the table do.
     select from events
@@ -29,6 +29,10 @@ heads as materialized (
     select i.place, i.added, h.source, h.last_sequence
     from unnest($1::text[], $2::bigint[]) with ordinality as i(source, added, place)
     join source_heads h on h.source = i.source
+    where (statement_timestamp() at time zone 'UTC')::date = date 'TODAY'
+        and not exists (select from repeated)
+        and exists (select from event_days d where d.source = h.source and d.day = date 'TODAY')
+        and (select coalesce(timeline = current_timeline(), true) from log_state)
     -- The database sorts, as in lock_heads: another order could cause deadlocks.
     order by h.source
 ),
@@ -39,10 +43,6 @@ moved as (
     where h.source = i.source
         and h.last_sequence = i.last_sequence
         and h.last_received_at <= statement_timestamp()
-        and (statement_timestamp() at time zone 'UTC')::date = date 'TODAY'
-        and not exists (select from repeated)
-        and exists (select from event_days d where d.source = h.source and d.day = date 'TODAY')
-        and (select coalesce(timeline = current_timeline(), true) from log_state)
     returning i.place, i.last_sequence as before
 ),
 -- By place, so that each event finds its number without a join.
@@ -63,4 +63,4 @@ stored as (
             provider_timestamp, method, target, headers, exact, remote_addr, body, body_sha256)
     where before[place] is not null
 )
-select place, before from moved
+select place, before[place] from heads, numbers

@@ -10,6 +10,8 @@ use hooks_testkit::proxy::{At, Cut, Proxy, is_commit};
 use hooks_testkit::until;
 use std::collections::BTreeSet;
 
+const LANE_WAITS: &str = "select 1 from pg_stat_activity where datname = current_database()
+    and application_name = 'hooks-ingest lane' and wait_event_type = 'Lock'";
 const CUTS: [Cut; 3] = [Cut::Before, Cut::AfterForwarding, Cut::AfterAnswer];
 
 async fn behind_a_proxy(settings: &str) -> (Stage, Proxy) {
@@ -142,6 +144,23 @@ async fn one_statement_stores_an_ordinary_batch() {
 }
 
 #[tokio::test]
+async fn event_is_numbered_after_a_head_that_moves_while_its_statement_waits() {
+    let stage = Stage::start().await;
+    assert_eq!(stage.store("a").await, 1);
+    let mut other = stage.db.client().await;
+    let moving = other.transaction().await.expect("begin");
+    let sql = "update source_heads set last_sequence = 9 where source = 'plain'";
+    moving.batch_execute(sql).await.expect("move the head");
+    let commit = async {
+        until(PATIENCE, "the statement to wait", async || stage.db.query(LANE_WAITS, &[]).await.len() == 1)
+            .await;
+        moving.commit().await.expect("commit");
+    };
+    assert_eq!(futures_util::join!(stage.store("b"), commit).0, 10);
+    assert_eq!(stage.store("c").await, 11);
+}
+
+#[tokio::test]
 async fn events_are_stored_if_their_partition_cannot_be_read_by_its_name() {
     let stage = Stage::start().await;
     let day = "select 'events_' || to_char(now() at time zone 'UTC', 'YYYYMMDD')";
@@ -174,10 +193,8 @@ async fn event_is_stored_if_another_transaction_opens_its_day() {
     let open = other.transaction().await.expect("begin");
     let sql = "insert into event_days (source, day, first_sequence) values ('hub', (now() at time zone 'UTC')::date, 1)";
     open.batch_execute(sql).await.expect("open the day");
-    let waits = "select 1 from pg_stat_activity where datname = current_database()
-        and application_name = 'hooks-ingest lane' and wait_event_type = 'Lock'";
     let commit = async {
-        until(PATIENCE, "append to wait", async || stage.db.query(waits, &[]).await.len() == 1).await;
+        until(PATIENCE, "append to wait", async || stage.db.query(LANE_WAITS, &[]).await.len() == 1).await;
         open.commit().await.expect("commit");
     };
     let headers = hub("d", b"1");
