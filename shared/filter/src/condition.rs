@@ -85,18 +85,29 @@ impl Member {
 impl Test {
     fn passes(&self, value: Value<'_>) -> bool {
         let Value::Json(node) = value else { return false };
-        if let Self::Equals(literal) = self {
-            return literal.equals(node);
+        match self {
+            Self::Equals(literal) => literal.equals(node),
+            Self::StringOrArray if node.is_array() => true,
+            _ => node.scalar().is_some_and(|scalar| self.accepts(&scalar)),
         }
-        match (self, node.scalar()) {
-            (Self::Order(is_wanted, operand), Some(scalar)) => scalar.order(operand).is_some_and(is_wanted),
-            (Self::StringOrArray, scalar) => node.is_array() || matches!(scalar, Some(Scalar::String(_))),
-            (Self::OneOf(list), Some(scalar)) => list.binary_search(&scalar).is_ok(),
-            (Self::Contains(part), Some(Scalar::String(text))) => contains(&text, part.as_bytes()),
-            (Self::StartsWith(list), Some(Scalar::String(text))) => {
+    }
+
+    /// Whether no array or object can pass.
+    pub fn needs_scalar(&self) -> bool {
+        !matches!(self, Self::StringOrArray | Self::Equals(Literal::Array(_) | Literal::Object(_)))
+    }
+
+    pub fn accepts(&self, scalar: &Scalar<'_>) -> bool {
+        match (self, scalar) {
+            (Self::Equals(Literal::Scalar(wanted)), _) => scalar == wanted,
+            (Self::Order(is_wanted, operand), _) => scalar.order(operand).is_some_and(is_wanted),
+            (Self::OneOf(list), _) => list.binary_search(scalar).is_ok(),
+            (Self::StringOrArray, Scalar::String(_)) => true,
+            (Self::Contains(part), Scalar::String(text)) => contains(text, part.as_bytes()),
+            (Self::StartsWith(list), Scalar::String(text)) => {
                 list.iter().any(|start| text.starts_with(start.as_bytes()))
             }
-            (Self::EndsWith(list), Some(Scalar::String(text))) => {
+            (Self::EndsWith(list), Scalar::String(text)) => {
                 list.iter().any(|end| text.ends_with(end.as_bytes()))
             }
             _ => false,

@@ -3,12 +3,12 @@ use crate::document::{Document, Value};
 use crate::filter::Filter;
 use crate::scalar::Scalar;
 use std::collections::{BTreeMap, HashMap};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Mutex, PoisonError};
 
 /// Finds the documents that a filter may match, for many filters and the same documents. Most filters need a certain value
 /// in a certain place, such as `type`. The index reads that place once for all of them.
 #[derive(Debug, Default)]
-pub struct Index(Mutex<HashMap<Vec<String>, Arc<PathIndex>>>);
+pub struct Index(Mutex<HashMap<Vec<String>, PathIndex>>);
 
 /// What the documents have in one place. Documents are numbered in their order.
 #[derive(Debug, Default)]
@@ -21,27 +21,27 @@ struct PathIndex {
 /// Lists can have millions of elements.
 const MAX_VALUES: usize = 100;
 
-/// The value must be one of these.
-struct Needed {
-    path: Vec<String>,
-    values: Vec<Scalar<'static>>,
-}
-
 impl Index {
     /// The numbers of the documents that can match. `documents` must be the same in every call.
     pub fn candidates<'a>(
         &self,
         filter: &Filter,
-        documents: impl ExactSizeIterator<Item = &'a Document>,
+        documents: impl ExactSizeIterator<Item = &'a Document> + Clone,
     ) -> Vec<usize> {
-        let Some(needed) = needed(filter.condition(), &[]) else { return (0..documents.len()).collect() };
         let mut places = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        let place =
-            places.entry(needed.path).or_insert_with_key(|path| Arc::new(PathIndex::read(path, documents)));
-        let place = place.clone();
-        drop(places);
-        let with_value = needed.values.iter().filter_map(|value| place.by_value.get(value)).flatten();
-        let mut found: Vec<usize> = with_value.chain(&place.unread).copied().collect();
+        let mut fewest: Option<Vec<usize>> = None;
+        visit_needed(filter.condition(), &[], &mut |path, test| {
+            if fewest.as_ref().is_some_and(Vec::is_empty) {
+                return;
+            }
+            let place =
+                places.entry(path.to_vec()).or_insert_with(|| PathIndex::read(path, documents.clone()));
+            let found = place.passing(test);
+            if fewest.as_ref().is_none_or(|known| found.len() < known.len()) {
+                fewest = Some(found);
+            }
+        });
+        let mut found = fewest.unwrap_or_else(|| (0..documents.len()).collect());
         found.sort_unstable();
         found.dedup();
         found
@@ -49,6 +49,20 @@ impl Index {
 }
 
 impl PathIndex {
+    /// The documents that may have a value that passes the test.
+    fn passing(&self, test: &Test) -> Vec<usize> {
+        let mut found = self.unread.clone();
+        match test {
+            Test::Equals(Literal::Scalar(value)) => {
+                found.extend(self.by_value.get(value).into_iter().flatten())
+            }
+            _ => found.extend(
+                self.by_value.iter().filter(|(value, _)| test.accepts(value)).flat_map(|(_, with)| with),
+            ),
+        }
+        found
+    }
+
     fn read<'a>(path: &[String], documents: impl Iterator<Item = &'a Document>) -> Self {
         let mut place = Self::default();
         for (number, document) in documents.enumerate() {
@@ -76,22 +90,18 @@ impl PathIndex {
     }
 }
 
-/// The first place in which all matching documents have one of a few values.
-fn needed(condition: &Condition, path: &[String]) -> Option<Needed> {
+/// Visits the tests that a scalar of every matching document passes, with their places.
+fn visit_needed(condition: &Condition, path: &[String], visit: &mut impl FnMut(&[String], &Test)) {
     match condition {
         Condition::Value(tests) => {
-            let values = tests.iter().find_map(|test| match test {
-                Test::Equals(Literal::Scalar(value)) => Some(vec![value.clone()]),
-                Test::OneOf(values) => Some(values.clone()),
-                _ => None,
-            });
-            values.map(|values| Needed { path: path.to_vec(), values })
+            tests.iter().filter(|test| test.needs_scalar()).for_each(|test| visit(path, test))
         }
-        Condition::Object(members, _) => members.iter().find_map(|member| {
-            let path = [path, std::slice::from_ref(&member.name)].concat();
-            needed(&member.condition, &path)
-        }),
-        Condition::All(conditions) => conditions.iter().find_map(|one| needed(one, path)),
-        _ => None,
+        Condition::Object(members, _) => {
+            for member in members {
+                visit_needed(&member.condition, &[path, std::slice::from_ref(&member.name)].concat(), visit);
+            }
+        }
+        Condition::All(conditions) => conditions.iter().for_each(|one| visit_needed(one, path, visit)),
+        _ => {}
     }
 }

@@ -33,6 +33,8 @@ const WRITE_INTERVAL: Duration = Duration::from_secs(1);
 const RETRY_INTERVAL: Duration = Duration::from_millis(50);
 /// Large events take longer than this. What is done by then is written before the next ones are read.
 const MAX_ROUND: Duration = Duration::from_millis(250);
+/// How long a round works on a backlog of each source. Beginning a round reads all cursors, which costs more than a page.
+const CATCH_UP: Duration = Duration::from_millis(50);
 /// Subscriptions that the metric names. All others share one label.
 const MAX_LABELS: usize = 1_000;
 const OTHERS: &str = "(others)";
@@ -194,8 +196,8 @@ impl Filtering {
         Ok(())
     }
 
-    /// Applies the filters of one source's subscriptions: of those near its newest event until they have reached it, and one
-    /// page for some of the others. So a long backlog delays nobody else.
+    /// Applies the filters of one source's subscriptions: of those near its newest event until they have reached it, and for
+    /// a short time those of some of the others. So a long backlog delays nobody else.
     async fn advance(
         &mut self,
         session: &Session,
@@ -207,8 +209,12 @@ impl Filtering {
         let mut far: Vec<i64> = all.iter().map(|one| one.reached).filter(|reached| *reached < near).collect();
         far.sort_unstable();
         far.dedup();
-        if let Some(after) = far.get(self.turn % far.len().max(1)) {
-            self.apply_next(session, source, *after, newest, all).await?;
+        if let Some(&(mut after)) = far.get(self.turn % far.len().max(1)) {
+            let began = Instant::now();
+            let has_room = |one: &Progress| one.matching.len() < PAGE.events as usize;
+            while after < near && began.elapsed() < CATCH_UP && all.iter().all(has_room) {
+                after = self.apply_next(session, source, after, newest, all).await?;
+            }
         }
         let next = |all: &[Progress]| {
             all.iter().map(|one| one.reached).filter(|reached| (near..newest).contains(reached)).min()
@@ -222,7 +228,7 @@ impl Filtering {
         Ok(())
     }
 
-    /// Applies filters to the page of events after a sequence.
+    /// Applies filters to the page of events after a sequence. Returns where the page ends.
     async fn apply_next(
         &mut self,
         session: &Session,
@@ -230,7 +236,7 @@ impl Filtering {
         after: i64,
         newest: i64,
         all: &mut [Progress],
-    ) -> Result<(), Error> {
+    ) -> Result<i64, Error> {
         let page = match self.pages.after(source, after) {
             Some(page) => page,
             None => {
@@ -243,7 +249,7 @@ impl Filtering {
         let counted = broken();
         all.iter_mut().filter(|one| one.continues_in(&page)).for_each(|one| one.apply(&page));
         self.context.metrics.broken_bodies.inc_by(broken() - counted);
-        Ok(())
+        Ok(page.last)
     }
 
     /// Creates the deliveries of matching events and moves cursors.

@@ -33,9 +33,20 @@ fn vectors_have_the_expected_result() {
 }
 
 #[test]
+fn index_uses_the_condition_that_excludes_most() {
+    let document =
+        |n| Document::json(format!(r#"{{"type":"push","n":{n},"id":"evt-{n}"}}"#)).expect("valid JSON");
+    let (documents, index) = ([0, 1, 2].map(document), Index::default());
+    for member in [r#""n":2"#, r#""n":{"$gt":1}"#, r#""id":{"$endsWith":"-2"}"#, r#""n":{"$in":[2,7]}"#] {
+        let filter = Filter::for_json(&format!(r#"{{"type":"push",{member}}}"#)).expect(member);
+        assert_eq!(index.candidates(&filter, documents.iter()), [2], "{member}");
+    }
+}
+
+#[test]
 fn index_finds_all_documents_that_match() {
     let cases: Vec<Case<'_>> = serde_json::from_str(VECTORS).expect("cases");
-    let documents = cases.iter().step_by(6).map(|case| Document::json(case.document.get().to_owned()));
+    let documents = cases.iter().map(|case| Document::json(case.document.get().to_owned()));
     let mut documents: Vec<Document> = documents.map(|document| document.expect("valid JSON")).collect();
     let many: Vec<usize> = (0..200).collect();
     documents.push(Document::json(format!("{{\"type\":{many:?}}}")).expect("valid JSON"));
