@@ -147,7 +147,9 @@ async fn take(
     tokens: &mut Vec<Uuid>,
 ) -> Result<(), tokio_postgres::Error> {
     let mut quotas = quotas_for(request, picked);
-    let mut left = request.budget;
+    // Each statement gets this many tokens, so it is no more than the subscriptions can take.
+    let wanted = picked.iter().map(|one| one.settings.max_in_flight.max(1) as usize).sum();
+    let mut left = request.budget.min(wanted);
     let due: Vec<String> = picked.iter().filter(|one| one.has_due).map(|one| one.id.clone()).collect();
     if request.may_reclaim && !due.is_empty() {
         let (token, ceiling) = (new_tokens(tokens, 1)[0], (request.max_lost_claims + SHARED_LOSSES) as i32);
@@ -221,7 +223,9 @@ fn by_day(picked: &[Picked], quotas: &Quotas) -> BTreeMap<Day, Vec<String>> {
 /// Generates a random token for each row (L2). Adds them to `all`, which identifies the claims of an interrupted
 /// commit.
 fn new_tokens(all: &mut Vec<Uuid>, count: usize) -> Vec<Uuid> {
-    let minted: Vec<Uuid> = (0..count).map(|_| Uuid::new_v4()).collect();
+    // `Uuid::new_v4` makes a system call for each token.
+    let token = |_| uuid::Builder::from_random_bytes(rand::random()).into_uuid();
+    let minted: Vec<Uuid> = (0..count).map(token).collect();
     all.extend_from_slice(&minted);
     minted
 }
@@ -245,6 +249,17 @@ impl ClaimRequest {
 }
 
 impl Batch {
+    /// Whether events arrive faster than one per claim, and this claim has left none of them waiting.
+    pub fn keeps_up_with_load(&self) -> bool {
+        let has_newest = |one: &Picked| {
+            let mut own = self.claims.iter().filter(|claim| claim.subscription == one.id);
+            !one.has_due && own.any(|claim| claim.sequence >= one.newest)
+        };
+        self.claims.len() > self.subscriptions.len()
+            && self.subscriptions.len() < MAX_SUBSCRIPTIONS
+            && self.subscriptions.values().all(has_newest)
+    }
+
     fn empty() -> Self {
         Self {
             started: Instant::now(),

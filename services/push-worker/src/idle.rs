@@ -50,8 +50,9 @@ impl Idle {
     fn newest(&self, route: &Route, leads: &impl Fn(SocketAddr) -> bool) -> Option<Connection> {
         let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let kept = all.get_mut(&key(route))?;
-        kept.retain(|one| one.since.elapsed() < IDLE_TIMEOUT && leads(one.connection.peer));
-        kept.pop().map(|one| one.connection)
+        let is_usable =
+            |one: &IdleConnection| one.since.elapsed() < IDLE_TIMEOUT && leads(one.connection.peer);
+        std::iter::from_fn(|| kept.pop()).find(is_usable).map(|one| one.connection)
     }
 
     /// Returns a connection to the pool.

@@ -24,6 +24,9 @@ use uuid::Uuid;
 
 /// Bodies up to this size are loaded with the batch, once for all subscriptions. Each attempt loads larger ones itself.
 const INLINE_BODY: usize = 256 << 10;
+/// The shortest time between claims under load, because a claim of many events costs little more than one of a few. It
+/// applies neither to single events nor while any subscription has a backlog.
+const LOAD_INTERVAL: Duration = Duration::from_millis(10);
 /// How often to scan without the lower bound on due times.
 const FULL_SCAN_INTERVAL: Duration = Duration::from_secs(5);
 /// How far the lower bound is below the earliest due time of the last retries.
@@ -108,14 +111,11 @@ impl Worker {
             self.resolve_unknown().await?;
         }
         let slots = &self.context.slots;
-        let (free, unproven) = (slots.free(), slots.free_for_unproven());
-        if unproven > 0 && self.claim(unproven, false).await? {
-            return Ok(true);
+        match (slots.free(), slots.free_for_unproven()) {
+            (0, _) => Ok(false),
+            (reserved, 0) => self.claim(reserved, true).await,
+            (_, for_all) => self.claim(for_all, false).await,
         }
-        if free > unproven && self.claim(free, true).await? {
-            return Ok(true);
-        }
-        Ok(false)
     }
 
     /// Claims and starts deliveries. Returns false if no subscription has work.
@@ -130,7 +130,11 @@ impl Worker {
                 let picked = !batch.subscriptions.is_empty() || !batch.idle.is_empty();
                 self.skip.extend(batch.idle.iter().cloned());
                 self.update_min_due(&batch);
+                let can_pause = self.skip.is_empty() && batch.keeps_up_with_load();
                 self.start(batch).await;
+                if can_pause {
+                    tokio::time::sleep_until((began + LOAD_INTERVAL).into()).await;
+                }
                 Ok(picked)
             }
             Err(ClaimError { error, unknown }) => {

@@ -36,6 +36,8 @@ pub struct Picked {
     pub failing: bool,
     pub has_due: bool,
     pub has_more: bool,
+    /// The sequence number of the source's newest event.
+    pub newest: i64,
     /// The day of the next event, if there is one.
     pub day: Option<Day>,
 }

@@ -29,21 +29,25 @@ with recursive open as (
         limit 1
     ) n
 ),
+due as materialized (
+    select subscription_id from open where due <= statement_timestamp()
+),
+-- Subqueries instead of joins: PostgreSQL hashes `due`, and reads no head for a subscription with a filter.
 wanting as materialized (
-    select c.subscription_id, coalesce(o.due <= statement_timestamp(), false) as has_due, h.last_sequence
+    select c.subscription_id, c.subscription_id in (select subscription_id from due) as has_due,
+        coalesce((select h.last_sequence from source_heads h where h.source = c.source), 0) as last_sequence
     from subscription_cursors c
-    join source_heads h on h.source = c.source
-    left join open o on o.subscription_id = c.subscription_id
     where c.state = 'active'
         and c.source <> all($2::text[])
         and c.subscription_id <> all($3::text[])
         and (c.probe_at is null or c.probe_at <= statement_timestamp())
         and (not $5 or c.proven)
-        and (c.cursor < h.last_sequence and c.filter_id is null or o.due <= statement_timestamp())
+        and (c.filter_id is null and c.cursor < (select h.last_sequence from source_heads h where h.source = c.source)
+            or c.subscription_id in (select subscription_id from due))
 ),
 chosen as materialized (
     select c.subscription_id, c.source, c.cursor, c.strikes, c.proven, c.failing_since is not null as failing,
-        c.last_served, w.has_due, c.cursor < w.last_sequence and c.filter_id is null as has_more
+        c.last_served, w.has_due, c.cursor < w.last_sequence and c.filter_id is null as has_more, w.last_sequence
     from subscription_cursors c
     join wanting w on w.subscription_id = c.subscription_id
     where c.state = 'active'
@@ -52,7 +56,7 @@ chosen as materialized (
     limit $4
     for no key update of c skip locked
 )
-select c.subscription_id, c.source, c.strikes, c.proven, c.failing, c.has_due, c.has_more,
+select c.subscription_id, c.source, c.strikes, c.proven, c.failing, c.has_due, c.has_more, c.last_sequence as newest,
     to_jsonb(s) - '{secret, previous_secret, where}'::text[] as settings, s.secret,
     case when s.previous_secret_until > statement_timestamp() then s.previous_secret end as previous_secret,
     case when c.has_more then coalesce(
