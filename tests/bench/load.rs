@@ -93,9 +93,9 @@ pub async fn closed_loop(
         let (stop, template) = (stop.clone(), template.clone());
         tasks.spawn(async move {
             let mut link = Connection::open(address).await;
-            let source = format!("s{}", connection % sources);
             let mut accepted = 0;
             while !stop.load(Ordering::Relaxed) {
+                let source = format!("s{}", (connection + accepted as usize * connections) % sources);
                 let request = template.as_deref().map_or_else(|| request(&source).1, filled);
                 link.send(&request).await;
                 accepted += 1;

@@ -1,11 +1,11 @@
 //! `push-filter`: sends as many webhooks to one source as ingest accepts, while a push-worker applies the different filters
-//! of 1,000 subscriptions to them. The baseline is the same load while the subscriptions are paused.
+//! of 1,000 subscriptions to them. The baselines are the same load with one of the subscriptions, and with none.
 
 use crate::ingest::{ONE_SOURCE, accepted};
 use crate::options::Options;
 use crate::receiver;
 use crate::relay::{Relay, stop};
-use crate::report::Report;
+use crate::report::{Report, counted};
 use hooks_testkit::config::ConfigFile;
 use hooks_testkit::until;
 use std::slice;
@@ -37,12 +37,12 @@ pub async fn run(options: &Options) {
     };
 
     let mut report = Report::new(options);
-    let sides =
-        [("1,000 filters", "active"), ("paused", "paused")].map(|(name, state)| (name.to_owned(), state));
-    let measure = async |state: &&str| {
-        let sql = "update subscription_cursors c set state = $1, cursor = h.last_sequence
-            from source_heads h where h.source = c.source";
-        relay.database.execute(sql, &[state]).await;
+    let sides = [FILTERS, 1, 0].map(|filters| (counted(filters, "filter"), filters));
+    let measure = async |filters: &usize| {
+        let sql = "update subscription_cursors c set cursor = h.last_sequence,
+                state = case when substr(s.name, 2)::bigint < $1 then 'active' else 'paused' end
+            from source_heads h, push_subscriptions s where h.source = c.source and s.id = c.subscription_id";
+        relay.database.execute(sql, &[&(*filters as i64)]).await;
         let first =
             count("select last_sequence from source_heads where source = 's0' and $1 = 0::bigint", 0).await;
         let worker = relay.start("hooks-push-worker").await;
@@ -50,7 +50,7 @@ pub async fn run(options: &Options) {
         let (meter, used) = (relay.meter(&services).await, worker.cpu_seconds());
         let events = accepted(&address, ONE_SOURCE, &None, options.seconds).await;
         let mut values = meter.end(events).await;
-        if *state == "active" {
+        if *filters == FILTERS {
             let ended = Instant::now();
             let behind = "select count(*) from subscription_cursors join source_heads using (source)
                 where cursor < last_sequence and $1 = 0::bigint";

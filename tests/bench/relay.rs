@@ -53,7 +53,7 @@ impl Relay {
             let hash = Sha256::digest(token.as_bytes()).to_vec();
             database.execute(sql, &[&uuid::Uuid::new_v4(), &kind, &scope, &hash]).await;
         }
-        Self { client: database.client().await, database, config: config() }
+        Self { client: database.client().await, database, config: config("") }
     }
 
     pub async fn start(&self, binary: &str) -> Service {
@@ -89,11 +89,11 @@ impl Relay {
     }
 }
 
-pub fn config() -> ConfigFile {
+pub fn config(more: &str) -> ConfigFile {
     let sources: String = (0..SOURCES)
         .map(|n| format!("  s{n}: {{verifier: standard_webhooks, secret: \"{}\"}}\n", load::SECRET))
         .collect();
-    ConfigFile::write(&format!("sources:\n{sources}push:\n  allow_destinations: [loopback]\n"))
+    ConfigFile::write(&format!("sources:\n{sources}push:\n  allow_destinations: [loopback]\n{more}"))
 }
 
 pub async fn start(binary: &str, database: &TestDb, config: &ConfigFile) -> Service {

@@ -19,7 +19,7 @@ pub async fn run(options: &Options) {
     let (rounds, seconds) = (options.rounds.max(1), options.seconds);
     let cluster = Cluster::start(pg::Options::durable()).await;
     let database = TestDb::on(&cluster).await;
-    let config = config();
+    let config = config("");
     let ingest = start("hooks-ingest", &database, &config).await;
     let address = ingest.address().await;
     let postmaster = postmaster(&database.client().await).await;
@@ -60,7 +60,7 @@ pub async fn run(options: &Options) {
 
 /// Returns the accepted and the indexed events per second while an inspector runs.
 async fn with_inspector(database: &TestDb, address: SocketAddr, seconds: Duration) -> (f64, f64) {
-    let inspector = start("hooks-inspector", database, &config()).await;
+    let inspector = start("hooks-inspector", database, &config("")).await;
     let before = indexed(database).await;
     let began = Instant::now();
     let accepted = offered(&[address], FULL, seconds).await;
@@ -77,7 +77,7 @@ async fn indexed(database: &TestDb) -> i64 {
 
 /// Adds how fast the inspector indexes the backlog when no new events arrive, and what an event then costs.
 async fn catch_up(report: &mut Report, database: &TestDb, postmaster: u32, seconds: Duration) {
-    let inspector = start("hooks-inspector", database, &config()).await;
+    let inspector = start("hooks-inspector", database, &config("")).await;
     let first = indexed(database).await;
     // The inspector may have to wait for the lock of the one before.
     until(PATIENCE, "the first block", async || indexed(database).await > first).await;
