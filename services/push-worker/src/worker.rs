@@ -27,6 +27,8 @@ const INLINE_BODY: usize = 256 << 10;
 /// The shortest time between claims under load, because a claim of many events costs little more than one of a few. It
 /// applies neither to single events nor while any subscription has a backlog.
 const LOAD_INTERVAL: Duration = Duration::from_millis(10);
+/// How long a busy worker ignores a subscription that had nothing to start.
+const SKIP_FOR: Duration = Duration::from_millis(20);
 /// How often to scan without the lower bound on due times.
 const FULL_SCAN_INTERVAL: Duration = Duration::from_secs(5);
 /// How far the lower bound is below the earliest due time of the last retries.
@@ -43,8 +45,9 @@ pub struct Worker {
     tasks: TaskTracker,
     database: Kept,
     pause: Reconnect,
-    /// Subscriptions that had nothing to start. Cleared after every wait.
+    /// Subscriptions that had nothing to start. Cleared after every wait, and while others keep the worker busy.
     skip: BTreeSet<String>,
+    skip_cleared: Instant,
     min_due: OffsetDateTime,
     last_full_scan: Instant,
     /// An interrupted commit, whose claims must be returned before the next claim.
@@ -72,6 +75,7 @@ impl Worker {
             tasks,
             pause: Reconnect::default(),
             skip: BTreeSet::new(),
+            skip_cleared: Instant::now(),
             min_due: OffsetDateTime::UNIX_EPOCH,
             last_full_scan: Instant::now(),
             unknown: None,
@@ -102,7 +106,12 @@ impl Worker {
             () = tokio::time::sleep(self.listen.poll_interval()) => {}
             () = context.shutdown.wait() => {}
         }
+        self.clear_skip();
+    }
+
+    fn clear_skip(&mut self) {
         self.skip.clear();
+        self.skip_cleared = Instant::now();
     }
 
     /// Claims once. Returns false if there is nothing to claim or no capacity.
@@ -131,6 +140,10 @@ impl Worker {
                 self.skip.extend(batch.idle.iter().cloned());
                 self.update_min_due(&batch);
                 let can_pause = self.skip.is_empty() && batch.keeps_up_with_load();
+                // Only after a success: until then, the list lets claims get past subscriptions that can start nothing.
+                if !batch.claims.is_empty() && self.skip_cleared.elapsed() >= SKIP_FOR {
+                    self.clear_skip();
+                }
                 self.start(batch).await;
                 if can_pause {
                     tokio::time::sleep_until((began + LOAD_INTERVAL).into()).await;

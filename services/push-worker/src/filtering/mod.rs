@@ -33,7 +33,7 @@ const WRITE_INTERVAL: Duration = Duration::from_secs(1);
 const RETRY_INTERVAL: Duration = Duration::from_millis(50);
 /// Large events take longer than this. What is done by then is written before the next ones are read.
 const MAX_ROUND: Duration = Duration::from_millis(250);
-/// How long a round works on a backlog of each source. Beginning a round reads all cursors, which costs more than a page.
+/// How long a round works on backlogs. Beginning a round reads all cursors, which costs more than a page.
 const CATCH_UP: Duration = Duration::from_millis(50);
 /// Subscriptions that the metric names. All others share one label.
 const MAX_LABELS: usize = 1_000;
@@ -164,8 +164,9 @@ impl Filtering {
         let mut is_behind = false;
         self.turn += 1;
         let writes_all = self.written_at.elapsed() >= WRITE_INTERVAL;
+        let catch_up_until = Instant::now() + CATCH_UP;
         for (source, (newest, mut all)) in sources {
-            self.advance(&session, &source, newest, &mut all).await?;
+            self.advance(&session, &source, newest, catch_up_until, &mut all).await?;
             is_behind |= all.iter().any(|one| one.reached < newest);
             let (now, later): (Vec<_>, Vec<_>) =
                 all.into_iter().partition(|one| writes_all || !one.matching.is_empty());
@@ -203,6 +204,7 @@ impl Filtering {
         session: &Session,
         source: &str,
         newest: i64,
+        catch_up_until: Instant,
         all: &mut [Progress],
     ) -> Result<(), Error> {
         let near = newest - PAGE.events;
@@ -210,10 +212,12 @@ impl Filtering {
         far.sort_unstable();
         far.dedup();
         if let Some(&(mut after)) = far.get(self.turn % far.len().max(1)) {
-            let began = Instant::now();
-            let has_room = |one: &Progress| one.matching.len() < PAGE.events as usize;
-            while after < near && began.elapsed() < CATCH_UP && all.iter().all(has_room) {
+            let is_full = |one: &Progress| one.matching.len() >= PAGE.events as usize;
+            loop {
                 after = self.apply_next(session, source, after, newest, all).await?;
+                if after >= near || Instant::now() >= catch_up_until || all.iter().any(is_full) {
+                    break;
+                }
             }
         }
         let next = |all: &[Progress]| {

@@ -5,7 +5,8 @@ use hooks_core::db::PROTOCOL_VERSION;
 use hooks_push::settings::NewSubscription;
 use hooks_push_worker::claim::{ClaimRequest, Unproven, claim};
 use hooks_push_worker::store::STATEMENTS;
-use hooks_testkit::receiver::Receiver;
+use hooks_testkit::gate::Gate;
+use hooks_testkit::receiver::{Receiver, Script};
 use hooks_testkit::until;
 use std::collections::BTreeSet;
 
@@ -285,5 +286,46 @@ async fn events_and_retries_of_a_paused_source_wait() {
         count => Err(count),
     })
     .await;
+    worker.stop().await;
+}
+
+#[tokio::test]
+async fn worker_pauses_only_after_claiming_all_of_several_new_events() {
+    let rig = Rig::new().await;
+    let session = rig.session().await;
+    rig.subscribe("one", "http://127.0.0.1:1/").await;
+    for (new, budget, pauses) in [(1, 5, false), (3, 2, false), (1, 5, true)] {
+        rig.events(new).await;
+        let batch = claim(&session, &claim_request(budget)).await.expect("a claim");
+        assert_eq!(batch.keeps_up_with_load(), pauses, "{new} new events, budget {budget}");
+    }
+}
+
+#[tokio::test]
+async fn subscription_at_its_limit_continues_while_another_always_has_work() {
+    let rig = Rig::new().await;
+    let (receiver, gate) = (Receiver::start().await, Gate::closed());
+    receiver.respond("/limited", Script::status(200).after(gate.clone()));
+    rig.subscribe("limited", &receiver.url("/limited")).await;
+    let busy = rig.subscribe("busy", &receiver.url("/busy")).await;
+    // Every claim for `busy` stores its next event, so the worker never waits.
+    let endless = format!(
+        "update push_subscriptions set max_in_flight = case name when 'busy' then 200 else 1 end;
+        create function one_more() returns trigger language plpgsql security definer as $$ begin
+            update source_heads set last_sequence = new.sequence + 1 where source = new.source;
+            insert into events select copy.* from events e,
+                jsonb_populate_record(e, jsonb_build_object('sequence', new.sequence + 1)) copy
+            where e.source = new.source and e.sequence = 1;
+            return null;
+        end $$;
+        create trigger one_more after insert on deliveries for each row when (new.subscription_id = '{busy}')
+        execute function one_more()"
+    );
+    rig.db.client().await.batch_execute(&endless).await.expect("a trigger");
+    rig.events(1).await;
+    let worker = rig.worker("").await;
+    until(PATIENCE, "requests for busy", async || receiver.requests_to("/busy").len() >= 10).await;
+    gate.open();
+    until(PATIENCE, "requests for limited", async || receiver.requests_to("/limited").len() >= 5).await;
     worker.stop().await;
 }
