@@ -198,7 +198,14 @@ impl Reader<'_> {
             let rows = events::list(self.db, day, &ranges, limit).await?;
             return Ok((rows.clone(), rows));
         }
-        let found = lookup::newest(self.db, ranges, self.ask.search.terms(), limit as usize).await?;
+        let found = match self.ask.search.terms() {
+            // Only the log knows the newest numbers: a failover leaves a gap.
+            [] => {
+                let rows = events::list(self.db, day, &ranges, limit).await?;
+                rows.into_iter().map(|row| (row.source, row.sequence)).collect()
+            }
+            terms => lookup::newest(self.db, ranges, terms, limit as usize).await?,
+        };
         let hits = events::hits(self.db, day, &found, limit).await?;
         let looked = hits.iter().map(|hit| hit.row.clone()).collect();
         let kept = hits.into_iter().filter(|hit| self.matches(hit)).map(|hit| hit.row).collect();

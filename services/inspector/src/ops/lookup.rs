@@ -11,21 +11,13 @@ use std::collections::BTreeMap;
 /// Blocks read at most in one statement, over all sources.
 const MAX_BLOCKS: i64 = 512;
 
-/// Events that have all the terms according to the index: from each range the newest `limit`. Without terms, these are
-/// simply the newest events.
+/// Events that have all the terms according to the index: from each range the newest `limit`.
 pub async fn newest(
     db: &Session,
     mut ranges: Vec<Range>,
     terms: &[Term],
     limit: usize,
 ) -> Result<Vec<(String, i64)>, StoreError> {
-    if terms.is_empty() {
-        let newest = |range: &Range| (range.after + 1..=range.last).rev().take(limit);
-        return Ok(ranges
-            .iter()
-            .flat_map(|range| newest(range).map(|n| (range.source.clone(), n)))
-            .collect());
-    }
     let mut slices: Vec<i16> = terms.iter().map(|term| slice_of(*term)).chain([PIECE]).collect();
     slices.sort_unstable();
     slices.dedup();

@@ -335,3 +335,18 @@ async fn comparison_finds_fields_that_the_index_has_no_room_for() {
     desk.store("alpha", "1 hour", &[Stored { body: body.as_bytes(), ..Stored::default() }]).await;
     assert_eq!(all(&desk, &desk.admin_token().await, "/api/events?q=total%3E5").await.len(), 1);
 }
+
+#[tokio::test]
+async fn search_finds_events_on_both_sides_of_a_failover() {
+    let desk = Desk::open().await;
+    let admin = desk.admin_token().await;
+    let one = Stored { body: br#"{"n":5}"#, ..Stored::default() };
+    desk.store("alpha", "0 minutes", &[one, one]).await;
+    desk.db.execute("update source_heads set last_sequence = 1000002 where source = 'alpha'", &[]).await;
+    desk.store("alpha", "0 minutes", &[one]).await;
+    desk.indexed().await;
+    for search in ["body.n=5", "body.n%3E=1"] {
+        let answer = desk.get(As::Token(&admin), &format!("/api/events?q={search}")).await;
+        assert_eq!(answer.json()["events"].as_array().map(Vec::len), Some(3), "{search}: {}", answer.text());
+    }
+}
