@@ -8,7 +8,10 @@ use hooks_core::db::{FromRow, Session};
 use hooks_core::event_days::{DaySpan, day_after};
 
 hooks_core::statements! {
-    TRY_LOCK = include_str!("index_try_lock.sql");
+    /// Both end with the transaction, because a pooler passes sessions on. The commit need not wait for the disk: a
+    /// crash loses index and progress together, so the lost part is indexed again.
+    TRY_LOCK =
+        "select pg_try_advisory_xact_lock(7523094288207667817) as locked, set_config('synchronous_commit', 'off', true)";
     BEHIND = include_str!("index_behind.sql");
     /// The events of source $1 after sequence $2 that were received in [$3, $4), oldest first, at most $5, with bodies
     /// up to $6 bytes.
@@ -38,7 +41,7 @@ hooks_core::statements! {
              and t.last_sequence > wanted.after and t.last_sequence <= wanted.last + 1023";
 }
 
-/// Takes the indexer's lock for this session. False if another process has it.
+/// Takes the indexer's lock for this transaction. False if another process has it.
 pub async fn try_lock(db: &Session) -> Result<bool> {
     let statement = db.statement(TRY_LOCK).await?;
     Ok(db.query_one(&statement, &[]).await?.try_get("locked")?)
@@ -51,8 +54,9 @@ pub struct Unindexed {
     pub indexed: i64,
 }
 
-pub async fn behind(db: &Session) -> Result<Vec<Unindexed>> {
-    Ok(db.list(BEHIND, &[]).await?)
+/// Looks at one source, or at all.
+pub async fn behind(db: &Session, source: Option<&str>) -> Result<Vec<Unindexed>> {
+    Ok(db.list(BEHIND, &[&source]).await?)
 }
 
 /// The data of an event that the index needs.

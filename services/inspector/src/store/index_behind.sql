@@ -1,5 +1,5 @@
 -- Sources with events that are not indexed yet. The newest row of the index is a piece, or one of the first slice of a
--- complete block.
+-- complete block. $1 is a source, or null for all.
 select h.source, coalesce(i.last_sequence, 0) as indexed
 from source_heads h
 left join lateral (
@@ -12,5 +12,5 @@ left join lateral (
         limit 1
     ) newest
 ) i on true
-where h.last_sequence > coalesce(i.last_sequence, 0)
+where h.last_sequence > coalesce(i.last_sequence, 0) and ($1::text is null or h.source = $1)
 order by h.source

@@ -14,8 +14,6 @@ use tokio::sync::watch;
 
 /// Events read at a time.
 const PAGE: i64 = 64;
-/// How often an idle process tries to become the indexer.
-const TRY_LOCK_EVERY: Duration = Duration::from_secs(5);
 /// How often to look for events without a notification.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
 /// After a complete block, the indexer pauses for this multiple of the time that it took. So under load, ingest keeps
@@ -46,16 +44,13 @@ pub async fn run(target: Target, mut hint: watch::Receiver<u64>, shutdown: Shutd
 
 async fn work(target: &Target, hint: &mut watch::Receiver<u64>) -> Result<(), StoreError> {
     let session = connect(target, &SessionOptions::service("hooks-inspector index")).await?;
-    while !index::try_lock(&session).await? {
-        tokio::time::sleep(TRY_LOCK_EVERY).await;
-    }
     loop {
         hint.mark_unchanged();
         let mut more = false;
         // One block per source in turn, so that a busy source does not delay the others.
-        for behind in index::behind(&session).await? {
+        for behind in index::behind(&session, None).await? {
             let began = Instant::now();
-            if index_block(&session, &behind.source, behind.indexed).await? {
+            if transaction(&session, index_block(&session, &behind.source)).await? {
                 more = true;
                 tokio::time::sleep(began.elapsed() * REST).await;
             }
@@ -67,8 +62,15 @@ async fn work(target: &Target, hint: &mut watch::Receiver<u64>) -> Result<(), St
     }
 }
 
-/// Indexes the events of a source after `indexed`, up to the end of their block. Returns whether that was reached.
-async fn index_block(session: &Session, source: &str, indexed: i64) -> Result<bool, StoreError> {
+/// Indexes the next events of a source, up to the end of their block. Returns whether that was reached.
+async fn index_block(session: &Session, source: &str) -> Result<bool, StoreError> {
+    if !index::try_lock(session).await? {
+        return Ok(false);
+    }
+    // Another process may have indexed events before this one got the lock.
+    let Some(index::Unindexed { indexed, .. }) = index::behind(session, Some(source)).await?.pop() else {
+        return Ok(false);
+    };
     let (mut last, mut end, mut postings) = (indexed, None, Postings::default());
     while end != Some(last) {
         let mut rows = index::page(session, source, last, PAGE).await?;
@@ -85,7 +87,7 @@ async fn index_block(session: &Session, source: &str, indexed: i64) -> Result<bo
     if last == indexed {
         return Ok(false);
     }
-    transaction(session, index::add(session, source, last, postings)).await?;
+    index::add(session, source, last, postings).await?;
     Ok(end == Some(last))
 }
 
