@@ -118,6 +118,7 @@ services:
       HOOKS_ENVIRONMENT: ${HOOKS_ENVIRONMENT:-development}
       HOOKS_LOG_LEVEL: ${HOOKS_LOG_LEVEL:-}
       HOOKS_LOG_FORMAT: ${HOOKS_LOG_FORMAT:-text}
+      HOOKS_SUBSCRIBE_READ_DATABASE_URL: ${HOOKS_SUBSCRIBE_READ_DATABASE_URL:-}
       HOOKS_SUBSCRIBE_DATABASE_URL: postgres://hooks_subscribe:${HOOKS_SUBSCRIBE_PASSWORD:-development-only-subscribe}@postgres:5432/hooks
     volumes: *config
     ports:
@@ -157,6 +158,7 @@ services:
       HOOKS_ENVIRONMENT: ${HOOKS_ENVIRONMENT:-development}
       HOOKS_LOG_LEVEL: ${HOOKS_LOG_LEVEL:-}
       HOOKS_LOG_FORMAT: ${HOOKS_LOG_FORMAT:-text}
+      HOOKS_INSPECTOR_READ_DATABASE_URL: ${HOOKS_INSPECTOR_READ_DATABASE_URL:-}
       HOOKS_INSPECTOR_DATABASE_URL: postgres://hooks_inspector:${HOOKS_INSPECTOR_PASSWORD:-development-only-inspector}@postgres:5432/hooks
       HOOKS_SECRET_KEYS: ${HOOKS_SECRET_KEYS:-development-only:ZGV2ZWxvcG1lbnQtb25seS1rZXktMzItYnl0ZXMhISE=}
     volumes: *config

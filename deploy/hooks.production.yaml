@@ -10,8 +10,7 @@ trusted_proxies: [10.0.0.0/8]
 # LISTEN does not work through a transaction pooler. Set a direct connection here, or `off` to poll instead.
 # listen_database_url: ${HOOKS_LISTEN_DATABASE_URL}
 
-# A streaming standby from which subscribe and the inspector read stored events.
-# read_database_url: ${HOOKS_READ_DATABASE_URL}
+# To read stored events from a standby, set HOOKS_SUBSCRIBE_READ_DATABASE_URL and HOOKS_INSPECTOR_READ_DATABASE_URL.
 
 skew_window: 5m
 dedupe_window: 24h

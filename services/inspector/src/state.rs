@@ -59,16 +59,6 @@ impl State {
         Ok(self.pool.get_owned().await?)
     }
 
-    /// Takes a session that only reads events: on the standby if that has everything that the primary has.
-    pub async fn reader(&self) -> Result<PooledSession, StoreError> {
-        if let Some(standby) = &self.standby
-            && let Some(session) = standby.session().await
-        {
-            return Ok(session);
-        }
-        self.session().await
-    }
-
     /// The names of the configured sources and the built-in one.
     pub fn source_names(&self) -> Vec<String> {
         let mut names: Vec<String> = self.config.sources.keys().cloned().collect();

@@ -57,6 +57,8 @@ pub struct Call {
     pub params: HashMap<String, String>,
     pub query: Pairs,
     pub body: Bytes,
+    /// Only for requests that change nothing, because they run again if the standby fails.
+    pub may_use_standby: bool,
 }
 
 impl Call {
@@ -79,9 +81,15 @@ impl Call {
         Ok(self.state.session().await?)
     }
 
-    /// A session that only reads events.
+    /// A session that only reads events: on the standby if that has everything that the primary has.
     pub async fn reader(&self) -> Result<PooledSession, Error> {
-        Ok(self.state.reader().await?)
+        if self.may_use_standby
+            && let Some(standby) = &self.state.standby
+            && let Some(session) = standby.session().await
+        {
+            return Ok(session);
+        }
+        self.session().await
     }
 
     /// Parses the JSON body. An empty body counts as `{}`. Every body type rejects unknown members.

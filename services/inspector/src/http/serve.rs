@@ -159,8 +159,15 @@ async fn admit(
     route.check_query(&query)?;
     let params = request.match_info().iter();
     let params = params.map(|(name, value)| (name.to_owned(), decode(value))).collect();
-    let call =
-        Call { state: state.clone(), who: who.clone(), incoming: incoming.clone(), params, query, body };
+    let call = Call {
+        state: state.clone(),
+        who: who.clone(),
+        incoming: incoming.clone(),
+        params,
+        query,
+        body,
+        may_use_standby: state.standby.is_some() && !route.method.changes(),
+    };
     if !route.is_page() && route.method.changes() && route.takes.is_none() {
         call.expect_no_members()?;
     }
@@ -193,7 +200,14 @@ async fn identify(
 async fn work(route: &'static Route, call: Call, state: &State) -> Result<Answer, Error> {
     let task = async move {
         let work = (route.handler)(call.clone());
-        if route.once { idempotency::once(&call, work).await } else { work.await }
+        let result = if route.once { idempotency::once(&call, work).await } else { work.await };
+        match result {
+            // A standby cancels reads that conflict with replication.
+            Err(Error::Unavailable | Error::Internal) if call.may_use_standby => {
+                (route.handler)(Call { may_use_standby: false, ..call }).await
+            }
+            result => result,
+        }
     };
     let task = state.runtime.spawn(AssertUnwindSafe(task).catch_unwind());
     match timeout(WORK_TIME, task).await {

@@ -72,8 +72,11 @@ pub(super) async fn unreachable(pool: &Pool, error: &PoolError) -> String {
         bb8::RunError::User(error) => describe(error),
         bb8::RunError::TimedOut => match timeout(DIAGNOSIS_LIMIT, pool.dedicated_connection()).await {
             Ok(Err(error)) => describe(&error),
-            _ => "the server did not respond in time; check that it is running and that the URL is right"
-                .to_owned(),
+            Ok(Ok(_)) => "the server responds, but no connection of the pool became free in time".to_owned(),
+            Err(_) => {
+                "the server did not respond in time; check that it is running and that the URL is right"
+                    .to_owned()
+            }
         },
     };
     format!("cannot connect: {reason}")
