@@ -71,7 +71,8 @@ async fn with_inspector(database: &TestDb, address: SocketAddr, seconds: Duratio
 }
 
 async fn indexed(database: &TestDb) -> i64 {
-    let sql = "select coalesce(max(last_sequence), 0) from search_terms";
+    let sql = "select coalesce(sum(newest), 0)::bigint
+        from (select max(last_sequence) as newest from search_terms group by source) sources";
     database.query_one(sql, &[]).await.get(0)
 }
 
@@ -79,7 +80,6 @@ async fn indexed(database: &TestDb) -> i64 {
 async fn catch_up(report: &mut Report, database: &TestDb, postmaster: u32, seconds: Duration) {
     let inspector = start("hooks-inspector", database, &config("")).await;
     let first = indexed(database).await;
-    // The inspector may have to wait for the lock of the one before.
     until(PATIENCE, "the first block", async || indexed(database).await > first).await;
     let processes = [("PostgreSQL", postmaster), ("inspector", inspector.pid())];
     let used = processes.map(|(_, pid)| cpu::of_family(pid));
