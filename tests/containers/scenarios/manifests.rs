@@ -243,7 +243,12 @@ fn services_ingresses_and_autoscalers_have_targets(objects: &Objects) {
         );
         paths.insert(text(&path["path"]), text(&backend["name"]));
     }
-    let wanted = [("/", "hooks-inspector"), ("/ingest", "hooks-ingest"), ("/subscribe", "hooks-subscribe")];
+    let wanted = [
+        ("/", "hooks-inspector"),
+        ("/ingest", "hooks-ingest"),
+        ("/publish", "hooks-ingest"),
+        ("/subscribe", "hooks-subscribe"),
+    ];
     assert_eq!(paths, BTreeMap::from(wanted));
 }
 
