@@ -6,9 +6,8 @@
 
 use crate::load;
 use crate::options::{Options, Side};
-use crate::relay::{Relay, SOURCES, config, start, stop};
+use crate::relay::{Relay, SOURCES, stop};
 use crate::report::{Report, Values, counted};
-use hooks_testkit::config::ConfigFile;
 use hooks_testkit::until;
 use std::fmt;
 use std::net::SocketAddr;
@@ -63,7 +62,7 @@ pub async fn run(options: &Options) {
     let mut report = Report::new(options);
     for shape in SHAPES {
         let measure = async |side: &Side| match side {
-            Side::Build(build) => of_build(&relay, build, &relay.config, shape, options.seconds).await,
+            Side::Build(build) => of_build(&relay, build, shape, options.seconds).await,
             Side::Peer(address) => {
                 let meter = options.peer_meter().await;
                 meter.end(accepted(&[*address], shape, &options.beside_request, options.seconds).await).await
@@ -71,11 +70,9 @@ pub async fn run(options: &Options) {
         };
         report.compare(&shape.to_string(), &options.sides("hooks-ingest"), measure).await;
     }
-    let one_lane = config("ingest: {lanes: 1}");
     let sides = [("8 sources", FULL), ("1 source", ONE_SOURCE)].map(|(name, shape)| (name.to_owned(), shape));
-    let measure =
-        async |shape: &Shape| of_build(&relay, "hooks-ingest", &one_lane, *shape, options.seconds).await;
-    report.compare("64 connections, ingest.lanes: 1", &sides, measure).await;
+    let measure = async |shape: &Shape| of_build(&relay, "hooks-ingest", *shape, options.seconds).await;
+    report.compare("64 connections, 8 sources against 1", &sides, measure).await;
     let mut sequence = 0;
     let limit = [("PostgreSQL".to_owned(), ())];
     report
@@ -87,16 +84,10 @@ pub async fn run(options: &Options) {
     report.finish();
 }
 
-async fn of_build(
-    relay: &Relay,
-    build: &str,
-    config: &ConfigFile,
-    shape: Shape,
-    seconds: Duration,
-) -> Values {
+async fn of_build(relay: &Relay, build: &str, shape: Shape, seconds: Duration) -> Values {
     let (mut services, mut addresses) = (Vec::new(), Vec::new());
     for _ in 0..shape.processes {
-        let service = start(build, &relay.database, config).await;
+        let service = relay.start(build).await;
         addresses.push(service.address().await);
         services.push(service);
     }

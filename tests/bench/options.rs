@@ -63,6 +63,9 @@ pub struct Options {
     /// Number of events, deliveries or messages
     #[arg(long, value_name = "N", value_parser = at_least_one)]
     pub events: Option<usize>,
+    /// Measure only the cases whose name ends with this text; can be repeated
+    #[arg(long, value_name = "TEXT")]
+    pub only: Vec<String>,
     /// Also measure another build: the directory with its programs
     #[arg(long, value_name = "DIR", value_parser = directory)]
     pub against: Option<String>,

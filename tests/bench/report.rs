@@ -15,6 +15,7 @@ pub struct Report {
     pub scenario: String,
     pub rows: Vec<Row>,
     rounds: usize,
+    only: Vec<String>,
     out: PathBuf,
     /// Rows that were printed.
     printed: usize,
@@ -48,7 +49,8 @@ impl Report {
         let value = options.scenario.to_possible_value().expect("every scenario has a name");
         let scenario = value.get_name().to_owned();
         println!("\n# {scenario}");
-        Self { scenario, rows: Vec::new(), rounds: options.rounds, out: options.out.clone(), printed: 0 }
+        let Options { rounds, only, out, .. } = options.clone();
+        Self { scenario, rows: Vec::new(), rounds, only, out, printed: 0 }
     }
 
     /// Measures all sides in turn, in several rounds. The first round only warms up, unless it is the only one.
@@ -58,6 +60,9 @@ impl Report {
         sides: &[(String, T)],
         mut measure: impl AsyncFnMut(&T) -> Values,
     ) {
+        if !self.only.is_empty() && !self.only.iter().any(|end| name.ends_with(end)) {
+            return;
+        }
         for round in 0..=self.rounds {
             for (side, subject) in sides {
                 let values = measure(subject).await;
