@@ -41,7 +41,7 @@ pub struct Running {
     pool: db::Pool,
     server: ServerHandle,
     movers: Movers,
-    lanes: Vec<tokio::task::JoinHandle<()>>,
+    lanes: tokio::task::JoinHandle<()>,
     draining: ShutdownTrigger,
     spans: Spans,
     serving: tokio::task::JoinHandle<std::io::Result<()>>,
@@ -79,7 +79,8 @@ pub async fn build(config: Config, addresses: &Addresses, seams: Seams) -> Resul
         lanes: config.ingest.lanes,
         deadline: config.ingest.commit_deadline,
     };
-    let (lanes, lane_tasks) = Lanes::start(&settings, &notifier, &metrics);
+    let (lanes, storing) = Lanes::new(&settings, &notifier, &metrics);
+    let storing = tokio::spawn(storing);
     let sources = CurrentSources::new(sources);
     let side_tasks = SideTasks::start(&target, &config, &sources, &seams, &stopping)?;
     let ingest = Ingest {
@@ -108,7 +109,7 @@ pub async fn build(config: Config, addresses: &Addresses, seams: Seams) -> Resul
         pool,
         server: server.handle(),
         movers,
-        lanes: lane_tasks,
+        lanes: storing,
         draining,
         spans: seams.spans,
         serving: tokio::spawn(server),
@@ -143,10 +144,10 @@ fn serve(listener: std::net::TcpListener, ingest: Ingest, draining: Shutdown) ->
                             Ok(response)
                         }
                     })
+                    // A pattern for the source would cost a regular expression per request.
+                    .service(web::scope("/ingest").default_service(web::to(routes::ingest)))
                     .route("/healthz", web::get().to(admin::healthz))
                     .route("/publish/{source}", web::post().to(publish::publish))
-                    .route("/ingest/{source}", web::route().to(routes::ingest))
-                    .route("/ingest/{source}/{rest:.*}", web::route().to(routes::ingest))
             };
             fn_service(move |stream: TcpStream| {
                 let draining = draining.clone();
@@ -211,10 +212,8 @@ impl service::Running for Running {
         stopped.await;
         let _ = self.serving.await;
         self.movers.stop().await;
-        // The server and the movers held the last clones of `Lanes`, so each lane now ends as soon as its queue is empty.
-        for lane in self.lanes {
-            let _ = lane.await;
-        }
+        // The server and the movers held the last clones of `Lanes`, so the lanes now end as soon as their queue is empty.
+        let _ = self.lanes.await;
         self.spans.stop().await;
         self.skeleton.stop().await;
     }

@@ -78,14 +78,14 @@ fn judge(source: &ReadySource, incoming: Incoming, now: OffsetDateTime) -> Judge
 
 /// Handles a request with any method.
 pub async fn ingest(request: HttpRequest, payload: Payload, ingest: Data<Ingest>) -> HttpResponse {
-    let name = request.match_info().get("source").unwrap_or_default().to_owned();
+    let name = request.match_info().unprocessed().split('/').nth(1).unwrap_or_default();
     let tap = request.conn_data::<TapHandle>().cloned();
     let raw = head::take(&request);
-    let result = match ingest.sources.get(&name) {
+    let result = match ingest.sources.get(name) {
         None => Err(IngestError::UnknownSource),
         Some(source) => ingest.handle(&request, payload, &source, raw, tap).await,
     };
-    ingest.answer(&request, &name, result)
+    ingest.answer(&request, name, result)
 }
 
 const REQUEST_ID: HeaderName = HeaderName::from_static("x-request-id");

@@ -5,11 +5,6 @@ use std::net::IpAddr;
 use time::OffsetDateTime;
 use tokio_postgres::types::ToSql;
 
-/// The most rows in a batch.
-pub const MAX_ROWS: usize = 500;
-/// The most bytes in a batch. A single row may be larger.
-pub const MAX_BYTES: usize = 4 << 20;
-
 #[derive(Debug, Default)]
 pub struct Columns<'a> {
     pub sources: Vec<&'a str>,

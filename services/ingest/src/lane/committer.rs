@@ -1,6 +1,5 @@
-//! The task of one lane: keeps its connection, forms batches, and sends each batch until the result is certain.
+//! One lane: keeps its connection, and sends each batch until the result is certain.
 
-use super::batch::{MAX_BYTES, MAX_ROWS};
 use super::burst::{Stored, burst};
 use super::direct::Direct;
 use super::{Job, LaneSettings, StoreOutcome};
@@ -9,10 +8,9 @@ use crate::notifier::Notifier;
 use crate::{partitions, store};
 use hooks_core::backoff::Reconnect;
 use hooks_core::db::{Failure, Kept, Session, SessionOptions, StoreError, describe, failure_of};
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
-use tokio::sync::mpsc;
 use tokio::time::timeout;
 use tokio_postgres::Error;
 
@@ -28,8 +26,6 @@ const MAX_REPAIRS: usize = 4;
 pub struct Committer {
     number: usize,
     settings: LaneSettings,
-    queue: mpsc::UnboundedReceiver<Job>,
-    waiting: VecDeque<Job>,
     notifier: Notifier,
     metrics: Metrics,
     database: Kept,
@@ -37,9 +33,10 @@ pub struct Committer {
     pause: Reconnect,
 }
 
-/// The result of sending a batch once.
-enum Attempt {
-    Done(Vec<Option<Stored>>),
+/// Why a batch was not stored.
+enum Failed {
+    /// Somebody else holds a lock. Other sources get their turn before the next attempt.
+    Locked(String),
     /// Unknown result or temporary error: send the same batch again.
     Retry(String),
     /// The database rejects a value in this batch.
@@ -47,20 +44,12 @@ enum Attempt {
 }
 
 impl Committer {
-    pub fn new(
-        number: usize,
-        settings: LaneSettings,
-        queue: mpsc::UnboundedReceiver<Job>,
-        notifier: Notifier,
-        metrics: Metrics,
-    ) -> Self {
+    pub fn new(number: usize, settings: LaneSettings, notifier: Notifier, metrics: Metrics) -> Self {
         let options = SessionOptions { generic_plans: true, ..SessionOptions::service("hooks-ingest lane") };
         Self {
             number,
             database: Kept::new(settings.target.clone(), options),
             settings,
-            queue,
-            waiting: VecDeque::new(),
             notifier,
             metrics,
             direct: Direct::default(),
@@ -68,112 +57,79 @@ impl Committer {
         }
     }
 
-    pub async fn run(mut self) {
-        // Connect now, so that the first event does not have to wait.
+    pub fn number(&self) -> usize {
+        self.number
+    }
+
+    /// Connects early, so that the first event does not have to wait.
+    pub async fn connect(&mut self) {
         self.connected(Instant::now() + Duration::from_secs(1)).await;
-        while let Some(first) = self.next().await {
-            let batch = self.batch(first);
-            self.store(batch).await;
-        }
-        log::debug!(lane = self.number; "lane ended");
     }
 
-    /// Waits for the next job whose deadline has not passed.
-    async fn next(&mut self) -> Option<Job> {
-        loop {
-            let job = match self.waiting.pop_front() {
-                Some(job) => job,
-                None => self.queue.recv().await?,
-            };
-            match self.unless_expired(job) {
-                Some(job) => return Some(job),
-                None => continue,
-            }
-        }
-    }
-
-    /// Returns the job, unless its deadline has passed. In that case answers it, and nothing is sent to the database.
-    fn unless_expired(&self, job: Job) -> Option<Job> {
-        if job.since.elapsed() < self.settings.deadline {
-            return Some(job);
-        }
-        job.finish(StoreOutcome::Unavailable { reason: "waited too long for the database".to_owned() });
-        None
-    }
-
-    /// Collects waiting jobs, up to the limits of a batch.
-    fn batch(&mut self, first: Job) -> Vec<Job> {
-        let mut bytes = first.event.size();
-        let mut batch = vec![first];
-        while batch.len() < MAX_ROWS {
-            let job = match self.waiting.pop_front() {
-                Some(job) => job,
-                None => match self.queue.try_recv() {
-                    Ok(job) => job,
-                    Err(_) => break,
-                },
-            };
-            bytes += job.event.size();
-            if bytes > MAX_BYTES {
-                self.waiting.push_front(job);
-                break;
-            }
-            batch.push(job);
-        }
-        batch
-    }
-
-    /// Stores a batch and answers its jobs. If the database rejects a value, the rows are stored one by one, so that
-    /// only the bad row gets an error.
-    async fn store(&mut self, batch: Vec<Job>) {
+    /// Stores a batch and answers its jobs. Returns those that must be tried again. They keep their keys, so that an
+    /// earlier attempt that did commit is found instead of stored twice.
+    pub async fn store(&mut self, batch: Vec<Job>) -> Vec<Job> {
         let oldest = batch.iter().map(|job| job.since).min().unwrap_or_else(Instant::now);
         let deadline = (oldest + self.settings.deadline).max(Instant::now() + MIN_BATCH_TIME);
         match self.commit(&batch, deadline).await {
             Ok(stored) => self.answer(batch, &stored),
-            Err(Attempt::BadValue(reason)) if batch.len() == 1 => {
+            Err(Failed::BadValue(reason)) if batch.len() == 1 => {
                 log::error!(source = batch[0].event.source.as_ref(), event_id = batch[0].event.event_id.as_str();
                     "the database rejects an event: {reason}");
                 answer_all(batch, &StoreOutcome::Refused { reason });
             }
-            Err(Attempt::BadValue(reason)) => {
+            Err(Failed::BadValue(reason)) if !is_shared(&batch) => {
                 log::warn!(lane = self.number, rows = batch.len();
                     "the database rejects a batch, storing it row by row: {reason}");
-                for job in batch {
-                    Box::pin(self.store(vec![job])).await;
-                }
+                return Box::pin(self.store_singly(batch)).await;
             }
-            Err(Attempt::Retry(reason)) => self.fail_or_requeue(batch, &reason),
-            // `commit` returns what is done as Ok.
-            Err(Attempt::Done(_)) => {}
+            Err(Failed::BadValue(reason) | Failed::Locked(reason) | Failed::Retry(reason)) => {
+                return self.without_expired(batch, reason);
+            }
         }
+        Vec::new()
     }
 
-    /// Answers jobs whose deadline has passed, and puts the others back at the front of the queue. They keep their
-    /// keys, so that an earlier attempt that did commit is found instead of stored twice.
-    fn fail_or_requeue(&mut self, batch: Vec<Job>, reason: &str) {
-        let (over, hopeful): (Vec<_>, Vec<_>) =
-            batch.into_iter().partition(|job| job.since.elapsed() >= self.settings.deadline);
-        log::error!(lane = self.number, rows = over.len(); "gave up on events; it is unknown whether they were stored: {reason}");
-        answer_all(over, &StoreOutcome::Unavailable { reason: reason.to_owned() });
-        for job in hopeful.into_iter().rev() {
-            self.waiting.push_front(job);
+    /// Stores the rows one by one, so that only the bad row gets an error.
+    async fn store_singly(&mut self, batch: Vec<Job>) -> Vec<Job> {
+        let mut left = Vec::new();
+        for job in batch {
+            match left.is_empty() {
+                true => left = self.store(vec![job]).await,
+                false => left.push(job),
+            }
         }
+        left
+    }
+
+    /// Answers the jobs whose deadline has passed, and returns the others.
+    fn without_expired(&self, batch: Vec<Job>, reason: String) -> Vec<Job> {
+        let (expired, left): (Vec<_>, Vec<_>) =
+            batch.into_iter().partition(|job| job.since.elapsed() >= self.settings.deadline);
+        if expired.is_empty() {
+            log::warn!(lane = self.number, rows = left.len(); "cannot store a batch, trying again: {reason}");
+        } else {
+            log::error!(lane = self.number, rows = expired.len();
+                "gave up on events; it is unknown whether they were stored: {reason}");
+        }
+        answer_all(expired, &StoreOutcome::Unavailable { reason });
+        left
     }
 
     /// Sends the same batch, with the same keys, until the result is certain. A query for the rows could miss them
     /// while the commit of a lost connection is still being flushed. Sending again waits for that commit on the heads'
-    /// locks, and then finds the rows.
-    async fn commit(&mut self, batch: &[Job], deadline: Instant) -> Result<Vec<Option<Stored>>, Attempt> {
+    /// locks, and then finds the rows. A batch of several sources ends at its first error, which only one may have caused.
+    async fn commit(&mut self, batch: &[Job], deadline: Instant) -> Result<Vec<Option<Stored>>, Failed> {
         let mut repairs = 0;
         let mut last = String::from("the database cannot be reached");
         loop {
             if Instant::now() >= deadline {
-                return Err(Attempt::Retry(last));
+                return Err(Failed::Retry(last));
             }
-            let Some(session) = self.connected(deadline).await else { return Err(Attempt::Retry(last)) };
+            let Some(session) = self.connected(deadline).await else { return Err(Failed::Retry(last)) };
             match self.try_once(&session, batch, deadline).await {
-                Attempt::Done(stored) if stored.iter().all(Option::is_some) => return Ok(stored),
-                Attempt::Done(stored) => {
+                Ok(stored) if stored.iter().all(Option::is_some) => return Ok(stored),
+                Ok(stored) => {
                     repairs += 1;
                     match timeout(REPAIR_TIMEOUT, self.repair(&session)).await {
                         Ok(Ok(())) if repairs <= MAX_REPAIRS => {
@@ -190,16 +146,18 @@ impl Committer {
                         }
                     }
                 }
-                Attempt::BadValue(reason) => return Err(Attempt::BadValue(reason)),
-                Attempt::Retry(reason) => {
-                    self.metrics.batches_retried.inc();
-                    last = reason;
-                }
+                Err(Failed::Retry(reason)) if !is_shared(batch) => last = reason,
+                Err(failed) => return Err(failed),
             }
         }
     }
 
-    async fn try_once(&mut self, session: &Arc<Session>, batch: &[Job], deadline: Instant) -> Attempt {
+    async fn try_once(
+        &mut self,
+        session: &Arc<Session>,
+        batch: &[Job],
+        deadline: Instant,
+    ) -> Result<Vec<Option<Stored>>, Failed> {
         let started = Instant::now();
         let limit =
             BURST_TIMEOUT.min(deadline.saturating_duration_since(started)).max(Duration::from_millis(100));
@@ -208,28 +166,31 @@ impl Committer {
             Ok(stored) => {
                 self.metrics.commit_seconds.observe(started.elapsed().as_secs_f64());
                 self.pause.reset();
-                return Attempt::Done(stored);
+                return Ok(stored);
             }
             Err(error) => error,
         };
         let reason = error.to_string();
-        match error.failure() {
-            Failure::BadValue => Attempt::BadValue(reason),
-            Failure::Contended => Attempt::Retry(reason),
+        if error.failure() != Failure::BadValue {
+            self.metrics.batches_retried.inc();
+        }
+        Err(match error.failure() {
+            Failure::BadValue => Failed::BadValue(reason),
+            Failure::Contended => Failed::Locked(reason),
             Failure::Lost => {
                 self.database.close();
-                Attempt::Retry(reason)
+                Failed::Retry(reason)
             }
             // A demoted server accepts connections but rejects every write. Back off, or this would reconnect in a
             // loop.
             Failure::ReadOnly => {
                 self.database.close();
                 self.back_off(deadline).await;
-                Attempt::Retry(reason)
+                Failed::Retry(reason)
             }
             Failure::Cancelled | Failure::Exhausted => {
                 self.back_off(deadline).await;
-                Attempt::Retry(reason)
+                Failed::Retry(reason)
             }
             // Often today's partition is missing: after a suspend, nothing may have created it yet.
             Failure::Other => {
@@ -238,9 +199,9 @@ impl Committer {
                     Ok(_) => self.back_off(deadline).await,
                     Err(_) => self.database.close(),
                 }
-                Attempt::Retry(reason)
+                Failed::Retry(reason)
             }
-        }
+        })
     }
 
     async fn send(&mut self, session: &Arc<Session>, batch: &[Job]) -> Result<Vec<Option<Stored>>, Error> {
@@ -278,8 +239,7 @@ impl Committer {
         Ok(())
     }
 
-    /// The open session, or a new one, for which it tries until the deadline. Meanwhile answers jobs whose own deadline
-    /// has passed, so that an outage neither keeps senders waiting nor fills the memory.
+    /// The open session, or a new one, for which it tries until the deadline.
     async fn connected(&mut self, deadline: Instant) -> Option<Arc<Session>> {
         loop {
             let limit = Duration::from_secs(3).min(deadline.saturating_duration_since(Instant::now()));
@@ -289,7 +249,6 @@ impl Committer {
                 Err(_) => log::debug!(lane = self.number; "cannot connect in time"),
             }
             self.database.close();
-            self.answer_expired();
             if Instant::now() >= deadline {
                 return None;
             }
@@ -304,14 +263,6 @@ impl Committer {
             session.statement(statement).await?;
         }
         Ok(session)
-    }
-
-    fn answer_expired(&mut self) {
-        while let Ok(job) = self.queue.try_recv() {
-            self.waiting.push_back(job);
-        }
-        let waiting = std::mem::take(&mut self.waiting);
-        self.waiting = waiting.into_iter().filter_map(|job| self.unless_expired(job)).collect();
     }
 
     fn answer(&mut self, batch: Vec<Job>, stored: &[Option<Stored>]) {
@@ -333,6 +284,11 @@ impl Committer {
             self.notifier.sources(fresh.iter().map(AsRef::as_ref));
         }
     }
+}
+
+/// Whether a batch has events of several sources.
+fn is_shared(batch: &[Job]) -> bool {
+    batch.iter().any(|job| job.event.source != batch[0].event.source)
 }
 
 fn answer_all(batch: Vec<Job>, outcome: &StoreOutcome) {

@@ -7,7 +7,7 @@ use crate::store;
 use futures_util::join;
 use hooks_core::day::Day;
 use hooks_core::db::Session;
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 use tokio_postgres::types::ToSql;
@@ -17,11 +17,12 @@ const DAY_SECONDS: i64 = 86_400;
 /// How long to lock the heads first after another process has overtaken the statement.
 const LOCK_FOR: Duration = Duration::from_secs(1);
 
-/// The statement of a connection, and how well it works.
+/// The statements of a connection, and how well they work.
 #[derive(Debug, Default)]
 pub struct Direct {
     session: Weak<Session>,
-    prepared: Option<Prepared>,
+    /// By the number of days before today that they search. A long window then slows down only its own batches.
+    prepared: HashMap<i64, Prepared>,
     /// When another process last moved a head while the statement ran.
     overtaken_at: Option<Instant>,
 }
@@ -29,8 +30,6 @@ pub struct Direct {
 #[derive(Debug)]
 struct Prepared {
     statement: Statement,
-    /// How many days before today the statement covers.
-    back: i64,
     /// The days that it searches.
     days: Vec<Day>,
 }
@@ -45,28 +44,30 @@ impl Direct {
         if !std::ptr::eq(self.session.as_ptr(), Arc::as_ptr(session)) {
             *self = Self { session: Arc::downgrade(session), ..Self::default() };
         }
-        let Some(groups) = Groups::of(jobs) else { return Ok(None) };
+        if has_duplicates(jobs) {
+            return Ok(None);
+        }
         let window = jobs.iter().map(|job| job.event.window_seconds).max().unwrap_or_default();
         let back = (window + DAY_SECONDS - 1).div_euclid(DAY_SECONDS).max(1);
         // After an error, the statement is prepared again: a partition may be gone.
-        let prepared = match self.prepared.take().filter(|known| known.back >= back) {
+        let prepared = match self.prepared.remove(&back) {
             Some(known) => known,
             None => Prepared::new(session, back).await?,
         };
         let columns = Columns::of(jobs);
-        let parameters = groups.parameters(&columns);
+        let parameters = columns.parameters();
         let rows = match self.overtaken_at.is_some_and(|at| at.elapsed() < LOCK_FOR) {
             false => session.query(&prepared.statement, &parameters).await?,
-            true => locked(session, &prepared.statement, &groups.sources, &parameters).await?,
+            true => locked(session, &prepared.statement, &columns.sources, &parameters).await?,
         };
         if rows.iter().any(|row| row.get::<_, Option<i64>>("before").is_none()) {
             self.overtaken_at = Some(Instant::now());
         }
         // Without any row, the batch has a duplicate or the day has ended. Only the latter is worth a new plan.
-        if !rows.is_empty() || prepared.days == days(session, prepared.back).await? {
-            self.prepared = Some(prepared);
+        if !rows.is_empty() || prepared.days == days(session, back).await? {
+            self.prepared.insert(back, prepared);
         }
-        let stored = groups.numbered(&rows)?;
+        let stored = numbered(&rows, jobs.len())?;
         Ok(stored.iter().all(Option::is_some).then_some(stored))
     }
 }
@@ -97,7 +98,7 @@ async fn locked(
 impl Prepared {
     async fn new(session: &Session, back: i64) -> Result<Self, Error> {
         let days = days(session, back).await?;
-        Ok(Self { statement: session.prepare(&store::append_once(&days)).await?, back, days })
+        Ok(Self { statement: session.prepare(&store::append_once(&days)).await?, days })
     }
 }
 
@@ -106,53 +107,19 @@ async fn days(session: &Session, back: i64) -> Result<Vec<Day>, Error> {
     Ok(session.rows(store::LOG_DAYS, &[&back]).await?.iter().map(|row| row.get("day")).collect())
 }
 
-/// The events of a batch by source.
-struct Groups<'a> {
-    sources: Vec<&'a str>,
-    /// How many events each source has.
-    sizes: Vec<i64>,
-    /// For each event, the place of its source, from 1.
-    places: Vec<i64>,
-    /// For each event, its number among those of its source, from 1.
-    numbers: Vec<i64>,
+fn has_duplicates(jobs: &[Job]) -> bool {
+    let mut seen = HashSet::with_capacity(jobs.len());
+    !jobs.iter().all(|Job { event, .. }| seen.insert((&event.source, &event.dedupe_key)))
 }
 
-impl<'a> Groups<'a> {
-    /// Returns `None` if the batch contains duplicates.
-    fn of(jobs: &'a [Job]) -> Option<Self> {
-        let mut groups = Self { sources: vec![], sizes: vec![], places: vec![], numbers: vec![] };
-        let mut seen = HashSet::with_capacity(jobs.len());
-        for Job { event, .. } in jobs {
-            if !seen.insert((event.source.as_ref(), event.dedupe_key)) {
-                return None;
-            }
-            let known = groups.sources.iter().position(|source| *source == event.source.as_ref());
-            let place = known.unwrap_or_else(|| {
-                groups.sources.push(&event.source);
-                groups.sizes.push(0);
-                groups.sources.len() - 1
-            });
-            groups.sizes[place] += 1;
-            groups.places.push(place as i64 + 1);
-            groups.numbers.push(groups.sizes[place]);
+/// The sequence number of each event, if its source was stored.
+fn numbered(rows: &[Row], jobs: usize) -> Result<Vec<Option<Stored>>, Error> {
+    let mut stored = vec![None; jobs];
+    for row in rows {
+        let Some(before) = row.try_get::<_, Option<i64>>("before")? else { continue };
+        for (sequence, place) in (before + 1..).zip(row.try_get::<_, Vec<i32>>("places")?) {
+            stored[place as usize - 1] = Some(Stored { sequence, is_new: true });
         }
-        Some(groups)
     }
-
-    fn parameters<'b>(&'b self, columns: &'b Columns<'_>) -> Vec<&'b (dyn ToSql + Sync)> {
-        let own: [&(dyn ToSql + Sync); 4] = [&self.sources, &self.sizes, &self.places, &self.numbers];
-        [&own[..], &columns.parameters()].concat()
-    }
-
-    /// The sequence number of each event, if its source was stored.
-    fn numbered(&self, rows: &[Row]) -> Result<Vec<Option<Stored>>, Error> {
-        let mut before = vec![None; self.sources.len() + 1];
-        for row in rows {
-            before[row.try_get::<_, i64>("place")? as usize] = row.try_get::<_, Option<i64>>("before")?;
-        }
-        let stored = self.places.iter().zip(&self.numbers).map(|(place, number)| {
-            before[*place as usize].map(|before| Stored { sequence: before + number, is_new: true })
-        });
-        Ok(stored.collect())
-    }
+    Ok(stored)
 }

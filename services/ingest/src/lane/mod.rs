@@ -1,18 +1,18 @@
-//! Group commit. A lane is one task with one connection, and a process always uses the same lane for a source. The lane
-//! stores all waiting events in one transaction and answers when the commit is flushed. There is no timer: the next
-//! batch collects while the current one commits.
+//! Group commit. A lane is one connection. It stores the waiting events of all sources in one transaction, and answers
+//! when the commit is flushed. There is no timer: the next batch collects while the current one commits.
 
 mod batch;
 mod burst;
 mod committer;
 mod direct;
+mod dispatch;
+mod queue;
 
 use crate::budget::Hold;
 use crate::event::NewEvent;
 use crate::metrics::Metrics;
 use crate::notifier::Notifier;
 use hooks_core::db::Target;
-use std::hash::{DefaultHasher, Hash, Hasher};
 use std::time::{Duration, Instant};
 use tokio::sync::{mpsc, oneshot};
 
@@ -37,6 +37,8 @@ pub(crate) struct Job {
     pub hold: Hold,
     pub answer: oneshot::Sender<StoreOutcome>,
     pub since: Instant,
+    /// Whether it was in a batch that failed.
+    pub has_failed: bool,
 }
 
 impl Job {
@@ -52,7 +54,7 @@ impl Job {
 /// Handle to the lanes of a process. Cheap to clone.
 #[derive(Debug, Clone)]
 pub struct Lanes {
-    queues: Vec<mpsc::UnboundedSender<Job>>,
+    queue: mpsc::UnboundedSender<Job>,
     deadline: Duration,
 }
 
@@ -65,37 +67,25 @@ pub struct LaneSettings {
 }
 
 impl Lanes {
-    /// Starts the lanes. They end when all clones of the result are dropped and the queues are empty. Await the
-    /// returned tasks to wait for that.
-    pub fn start(
+    /// Returns the lanes and the task that runs them. It ends when all clones are dropped and all events are answered.
+    pub fn new(
         settings: &LaneSettings,
         notifier: &Notifier,
         metrics: &Metrics,
-    ) -> (Self, Vec<tokio::task::JoinHandle<()>>) {
-        let mut queues = Vec::new();
-        let mut tasks = Vec::new();
-        for number in 0..settings.lanes {
-            // Unbounded, because the memory budget already limits the jobs.
-            let (sender, receiver) = mpsc::unbounded_channel();
-            let lane = committer::Committer::new(
-                number,
-                settings.clone(),
-                receiver,
-                notifier.clone(),
-                metrics.clone(),
-            );
-            queues.push(sender);
-            tasks.push(tokio::spawn(lane.run()));
-        }
-        (Self { queues, deadline: settings.deadline }, tasks)
+    ) -> (Self, impl Future<Output = ()> + use<>) {
+        // Unbounded, because the memory budget already limits the jobs.
+        let (queue, arriving) = mpsc::unbounded_channel();
+        let lane =
+            |number| committer::Committer::new(number, settings.clone(), notifier.clone(), metrics.clone());
+        let deadline = settings.deadline;
+        (Self { queue, deadline }, dispatch::run((0..settings.lanes).map(lane).collect(), arriving, deadline))
     }
 
     /// Queues an event immediately. The future waits for the result; dropping it does not cancel the storing.
     pub fn store(&self, event: NewEvent, hold: Hold) -> impl Future<Output = StoreOutcome> + use<> {
         let (answer, fate) = oneshot::channel();
-        let lane = lane_of(&event.source, self.queues.len());
         // If the lane has ended, this drops the job, and `fate` ends.
-        let _ = self.queues[lane].send(Job { event, hold, answer, since: Instant::now() });
+        let _ = self.queue.send(Job { event, hold, answer, since: Instant::now(), has_failed: false });
         // The lane answers within its own deadline. This timeout is only for a lane that hangs.
         let limit = self.deadline + Duration::from_secs(5);
         async move {
@@ -106,10 +96,4 @@ impl Lanes {
             }
         }
     }
-}
-
-fn lane_of(source: &str, lanes: usize) -> usize {
-    let mut hasher = DefaultHasher::new();
-    source.hash(&mut hasher);
-    (hasher.finish() % lanes as u64) as usize
 }

@@ -10,6 +10,7 @@ mod crashes;
 mod duplicates;
 mod fetch;
 mod handshakes;
+mod lanes;
 mod limits;
 mod outages;
 mod outbox;

@@ -1,0 +1,58 @@
+//! Gives batches to lanes. One transaction for all sources costs less than one for each, so a second lane starts only
+//! if the first one is slow or could not take everything.
+
+use super::Job;
+use super::committer::Committer;
+use super::queue::Queue;
+use futures_util::StreamExt;
+use futures_util::future::join_all;
+use futures_util::stream::FuturesUnordered;
+use std::time::{Duration, Instant};
+use tokio::sync::mpsc::UnboundedReceiver;
+use tokio::time::{MissedTickBehavior, interval};
+
+/// Other sources no longer wait for a batch that has run this long.
+const SLOW: Duration = Duration::from_millis(10);
+
+/// Runs until all senders are dropped and all jobs are answered.
+pub async fn run(mut idle: Vec<Committer>, mut arriving: UnboundedReceiver<Job>, deadline: Duration) {
+    join_all(idle.iter_mut().map(Committer::connect)).await;
+    let mut queue = Queue::default();
+    let mut running = FuturesUnordered::new();
+    // The lane that new events wait for, and when it began its batch.
+    let mut awaited: Option<(usize, Instant)> = None;
+    let mut ticks = interval(SLOW);
+    ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    loop {
+        let is_busy = !running.is_empty();
+        tokio::select! {
+            biased;
+            Some((lane, batch)) = running.next() => {
+                queue.release(batch);
+                awaited.take_if(|(number, _)| *number == Committer::number(&lane));
+                idle.push(lane);
+            }
+            _ = ticks.tick(), if is_busy => {
+                queue.expire(deadline);
+                awaited.take_if(|(_, began)| began.elapsed() >= SLOW);
+            }
+            // While they could not start anyway, new events do not wake this task.
+            Some(job) = arriving.recv(), if awaited.is_none() => queue.push(job),
+            else => return,
+        }
+        while let Ok(job) = arriving.try_recv() {
+            queue.push(job);
+        }
+        while awaited.is_none()
+            && queue.has_batch()
+            && let Some(mut lane) = idle.pop()
+        {
+            let mut batch = queue.take();
+            awaited = (!queue.has_batch()).then(|| (lane.number(), Instant::now()));
+            running.push(async move {
+                batch.jobs = lane.store(batch.jobs).await;
+                (lane, batch)
+            });
+        }
+    }
+}

@@ -1,0 +1,131 @@
+//! Sources share a transaction, but one source cannot hold up the others.
+
+use crate::stage::{PATIENCE, SOURCES, Stage, hub, plain, sequence};
+use futures_util::future::{join, join_all};
+use hooks_testkit::db::TestDb;
+use hooks_testkit::gate::Gate;
+use hooks_testkit::http::RawResponse;
+use hooks_testkit::proxy::{At, Proxy};
+
+/// Both sources have one event. The deadline is so long that a test fails before an event expires.
+async fn behind_a_proxy(lanes: usize) -> (Stage, Proxy) {
+    let db = TestDb::create().await;
+    let url = db.url_for("ingest");
+    let proxy = Proxy::to_database(&url).await;
+    let yaml = format!("ingest: {{lanes: {lanes}, commit_deadline: 60s}}{SOURCES}");
+    let stage = Stage::on(db, &proxy.url(&url), &yaml).await;
+    assert_eq!((stage.store("0").await, sequence(&to_hub(&stage, "0").await)), (1, 1));
+    (stage, proxy)
+}
+
+async fn to_hub(stage: &Stage, id: &str) -> RawResponse {
+    stage.post("hub", &hub(id, id.as_bytes()), id.as_bytes()).await
+}
+
+/// Keeps the only lane busy with the second event of `plain`, until `requests` has sent bodies of this total size.
+async fn in_one_batch<T>(stage: &Stage, proxy: &Proxy, bytes: usize, requests: impl Future<Output = T>) -> T {
+    let gate = Gate::closed();
+    let trip = proxy.hold_when(At::commit(), gate.clone());
+    let others = async {
+        trip.wait(PATIENCE).await;
+        let release = async {
+            stage.wait_for_body_bytes(bytes + 2).await;
+            gate.open();
+        };
+        join(requests, release).await.0
+    };
+    join(others, stage.store("busy")).await.0
+}
+
+#[tokio::test]
+async fn shared_batch_answers_each_event_with_its_own_number() {
+    let (stage, proxy) = behind_a_proxy(1).await;
+    let ids: Vec<String> = (100..400).map(|id| id.to_string()).collect();
+    let requests = join_all(ids.iter().enumerate().map(async |(place, id)| match place % 3 {
+        0 => to_hub(&stage, id).await,
+        _ => stage.post("plain", &plain(id, id.as_bytes()), id.as_bytes()).await,
+    }));
+    let answers = in_one_batch(&stage, &proxy, 900, requests).await;
+    for (id, answer) in ids.iter().zip(&answers) {
+        let row = stage.db.query_one("select sequence, body from events where delivery_id = $1", &[id]).await;
+        assert_eq!((row.get("sequence"), row.get("body")), (sequence(answer), id.as_bytes()));
+    }
+    let shared =
+        "select count(*) from events group by xmin::text having count(distinct source) = 2 order by 1 desc";
+    assert_eq!(stage.db.query(shared, &[]).await[0].get::<_, i64>(0), 256, "a full batch");
+}
+
+#[tokio::test]
+async fn slow_batch_does_not_hold_up_other_sources() {
+    let (stage, proxy) = behind_a_proxy(2).await;
+    let gate = Gate::closed();
+    let trip = proxy.hold_when(At::commit(), gate.clone());
+    let others = async {
+        trip.wait(PATIENCE).await;
+        let other_source = async {
+            stage.wait_for_body_bytes(2).await;
+            assert_eq!(stage.store("1").await, 2);
+            assert_eq!(stage.count("hub").await, 1, "the free lane must not overtake the slow one");
+            gate.open();
+        };
+        join(to_hub(&stage, "2"), other_source).await.0
+    };
+    let (slow, later) = join(to_hub(&stage, "1"), others).await;
+    assert_eq!((sequence(&slow), sequence(&later)), (2, 3));
+}
+
+#[tokio::test]
+async fn locked_head_does_not_hold_up_the_other_sources_of_its_batch() {
+    let (stage, proxy) = behind_a_proxy(1).await;
+    let other = stage.db.client().await;
+    other
+        .batch_execute("begin; select from source_heads where source = 'hub' for update")
+        .await
+        .expect("lock");
+    let free = async {
+        assert_eq!(stage.store("1").await, 3);
+        other.batch_execute("commit").await.expect("unlock");
+    };
+    let (locked, ()) = in_one_batch(&stage, &proxy, 3, join(to_hub(&stage, "1"), free)).await;
+    assert_eq!(sequence(&locked), 2);
+}
+
+#[tokio::test]
+async fn rejected_value_does_not_fail_the_other_sources_of_its_batch() {
+    let (stage, proxy) = behind_a_proxy(1).await;
+    stage.db.execute("alter table events add check (source <> 'hub' or delivery_id::int >= 0)", &[]).await;
+    let requests = async { futures_util::join!(to_hub(&stage, "x"), to_hub(&stage, "1"), stage.store("1")) };
+    let (bad, good, other) = in_one_batch(&stage, &proxy, 4, requests).await;
+    assert_eq!((bad.status, sequence(&good), other), (500, 2, 3));
+}
+
+/// Functions in front of PostgreSQL's own move the database's clock.
+#[tokio::test]
+async fn lane_prepares_its_statement_again_on_the_next_day() {
+    let db = TestDb::create().await;
+    let mut sql = format!(
+        "create table shift as select interval '0' as amount; grant select on shift to public;
+         alter role hooks_ingest in database {} set search_path = public, pg_catalog;",
+        db.name()
+    );
+    for clock in ["now()", "statement_timestamp()", "clock_timestamp()"] {
+        sql += &format!(
+            "create function public.{clock} returns timestamptz return pg_catalog.{clock} + (table shift);"
+        );
+    }
+    db.client().await.batch_execute(&sql).await.expect("a clock");
+    let url = db.url_for("ingest");
+    let proxy = Proxy::to_database(&url).await;
+    let stage = Stage::on(db, &proxy.url(&url), &format!("dedupe_window: 36h{SOURCES}")).await;
+    assert_eq!((stage.store("a").await, stage.store("b").await), (1, 2));
+    stage.db.execute("update shift set amount = '1 day'", &[]).await;
+    let open = Gate::closed();
+    open.open();
+    let bursts = proxy.hold_when(At::sql_with("find_repeats(").always(), open);
+    assert_eq!((stage.store("c").await, stage.store("d").await), (3, 4));
+    assert_eq!(bursts.fired(), 1, "only for the first event of the day");
+    for (id, number) in [("b", 2), ("d", 4)] {
+        let duplicate = stage.post("plain", &plain(id, b"{}"), b"{}").await;
+        assert_eq!((duplicate.status, sequence(&duplicate)), (200, number));
+    }
+}
