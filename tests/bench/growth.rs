@@ -5,7 +5,8 @@ use crate::load;
 use crate::options::Options;
 use crate::push::{drain, subscribe};
 use crate::relay::{Relay, stop};
-use crate::report::{Report, counted};
+use crate::report::{Report, Values, counted};
+use hooks_testkit::pg::{self, Cluster};
 use std::slice;
 use std::sync::Arc;
 use std::sync::atomic::AtomicUsize;
@@ -32,8 +33,8 @@ struct Filled {
     received: Arc<AtomicUsize>,
 }
 
-async fn filled(events: usize) -> Filled {
-    let relay = Relay::new().await;
+async fn filled(cluster: &Cluster, events: usize) -> Filled {
+    let relay = Relay::on(cluster, "").await;
     let received = subscribe(&relay).await;
     relay.store("s0", events, b"{}").await;
     relay.client.batch_execute(DELIVER).await.expect("deliveries");
@@ -46,24 +47,28 @@ pub async fn run(options: &Options) {
     let mut sizes = vec![most, MOST, MOST / 100];
     sizes.retain(|size| *size <= most);
     sizes.dedup();
+    // As in deploy/docker-compose.production.yml.
+    let settings = pg::Options::durable().with("shared_buffers", "1GB").with("wal_compression", "lz4");
+    let cluster = Cluster::start(settings).await;
     let mut sides = Vec::new();
-    for size in sizes {
-        sides.push((counted(size, "event"), filled(size).await));
+    for &size in &sizes {
+        sides.push((counted(size, "event"), filled(&cluster, size).await));
     }
     let each = EACH.min(most);
     let pages = each / 10;
     let mut report = Report::new(options);
+    // After a checkpoint, the first change to a page writes all of it to the WAL. Keys are random, so in a large index
+    // each event changes another page, until the day's events have grown by about 1%.
     report
-        .compare("ingest, 16 connections", &sides, async |Filled { relay, .. }| {
-            let ingest = relay.start("hooks-ingest").await;
-            let address = ingest.address().await;
-            let meter = relay.meter(&[("ingest", slice::from_ref(&ingest))]).await;
-            load::burst(address, each).await;
-            let values = meter.end(each as f64).await;
-            stop(&ingest).await;
-            values
+        .compare("ingest, right after a checkpoint", &sides, async |Filled { relay, .. }| {
+            relay.client.batch_execute("checkpoint").await.expect("a checkpoint");
+            ingest(relay, each).await
         })
         .await;
+    for ((_, Filled { relay, .. }), size) in sides.iter().zip(sizes) {
+        ingest(relay, size / 100).await;
+    }
+    report.compare("ingest, under steady load", &sides, async |side| ingest(&side.relay, each).await).await;
     report
         .compare("push, 1 worker", &sides, async |Filled { relay, received }| {
             drain(relay, "hooks-push-worker", 1, each, received).await
@@ -86,4 +91,14 @@ pub async fn run(options: &Options) {
             .await;
     }
     report.finish();
+}
+
+async fn ingest(relay: &Relay, events: usize) -> Values {
+    let ingest = relay.start("hooks-ingest").await;
+    let address = ingest.address().await;
+    let meter = relay.meter(&[("ingest", slice::from_ref(&ingest))]).await;
+    load::burst(address, events).await;
+    let values = meter.end(events as f64).await;
+    stop(&ingest).await;
+    values
 }

@@ -1,14 +1,15 @@
 //! `ingest`: sends signed 1.5 KB webhooks. Ingest verifies and commits each one before it responds. Measures several
 //! numbers of connections, sources and processes.
 //!
-//! The limit inserts the same rows with `unnest`, in batches of 100 over one connection. This is what PostgreSQL can
-//! store without verification and without clients that wait for a response.
+//! The limit inserts similar rows over one connection, as many per commit as ingest has connections. This is what
+//! PostgreSQL can store without HTTP, verification, sequence numbers and the search for duplicates.
 
 use crate::load;
 use crate::options::{Options, Side};
 use crate::relay::{Relay, SOURCES, stop};
 use crate::report::{Report, Values, counted};
 use hooks_testkit::until;
+use std::collections::HashMap;
 use std::fmt;
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -41,7 +42,6 @@ const SHAPES: [Shape; 8] = [
 pub const FULL: Shape = shape(64, SOURCES, 1);
 /// As much as one source can take.
 pub const ONE_SOURCE: Shape = shape(64, 1, 1);
-const BATCH: i64 = 100;
 
 const INSERT: &str = "insert into events (source, sequence, received_at, event_id, dedupe_key, delivery_id, \
     event_type, provider_timestamp, method, target, headers, exact, remote_addr, body, body_sha256) \
@@ -58,36 +58,42 @@ impl fmt::Display for Shape {
 }
 
 pub async fn run(options: &Options) {
-    let relay = Relay::new().await;
+    let mut relays = HashMap::new();
+    for (_, folder) in options.builds("") {
+        relays.insert(folder.clone(), Relay::of_build(&folder).await);
+    }
+    let (relay, seconds) = (&relays[""], options.seconds);
     let mut report = Report::new(options);
     for shape in SHAPES {
         let measure = async |side: &Side| match side {
-            Side::Build(build) => of_build(&relay, build, shape, options.seconds).await,
+            Side::Build(folder) => with_ingest(&relays[folder], shape, seconds).await,
             Side::Peer(address) => {
                 let meter = options.peer_meter().await;
-                meter.end(accepted(&[*address], shape, &options.beside_request, options.seconds).await).await
+                meter.end(accepted(&[*address], shape, &options.beside_request, seconds).await).await
             }
         };
-        report.compare(&shape.to_string(), &options.sides("hooks-ingest"), measure).await;
+        report.compare(&shape.to_string(), &options.sides(""), measure).await;
     }
-    let sides = [("8 sources", FULL), ("1 source", ONE_SOURCE)].map(|(name, shape)| (name.to_owned(), shape));
-    let measure = async |shape: &Shape| of_build(&relay, "hooks-ingest", *shape, options.seconds).await;
+    let sides = [("8 sources".to_owned(), FULL), ("1 source".to_owned(), ONE_SOURCE)];
+    let measure = async |shape: &Shape| with_ingest(relay, *shape, seconds).await;
     report.compare("64 connections, 8 sources against 1", &sides, measure).await;
     let mut sequence = 0;
-    let limit = [("PostgreSQL".to_owned(), ())];
-    report
-        .compare("limit: batches of 100", &limit, async |()| {
-            without(&relay, &mut sequence, options.seconds).await
-        })
-        .await;
-    check(&relay).await;
+    for size in [1, 64] {
+        let sides = [("this build".to_owned(), true), ("PostgreSQL alone".to_owned(), false)];
+        let measure = async |has_ingest: &bool| match has_ingest {
+            true => with_ingest(relay, shape(size, 1, 1), seconds).await,
+            false => without(relay, &mut sequence, size as i64, seconds).await,
+        };
+        report.compare(&format!("{} against the limit", counted(size, "connection")), &sides, measure).await;
+    }
+    check(relay).await;
     report.finish();
 }
 
-async fn of_build(relay: &Relay, build: &str, shape: Shape, seconds: Duration) -> Values {
+async fn with_ingest(relay: &Relay, shape: Shape, seconds: Duration) -> Values {
     let (mut services, mut addresses) = (Vec::new(), Vec::new());
     for _ in 0..shape.processes {
-        let service = relay.start(build).await;
+        let service = relay.start("hooks-ingest").await;
         addresses.push(service.address().await);
         services.push(service);
     }
@@ -130,14 +136,15 @@ pub async fn offered(addresses: &[SocketAddr], shape: Shape, seconds: Duration) 
 }
 
 /// Inserts batches without ingest.
-async fn without(relay: &Relay, sequence: &mut i64, seconds: Duration) -> Values {
+async fn without(relay: &Relay, sequence: &mut i64, batch: i64, seconds: Duration) -> Values {
     let statement = relay.client.prepare(INSERT).await.expect("the baseline statement");
+    relay.client.batch_execute("set plan_cache_mode = force_generic_plan").await.expect("a setting");
     let headers = vec![b'h'; 330];
     let meter = relay.meter(&[]).await;
     let (began, mut stored) = (Instant::now(), 0);
     while began.elapsed() < seconds {
-        let numbers: Vec<i64> = (*sequence + 1..=*sequence + BATCH).collect();
-        *sequence += BATCH;
+        let numbers: Vec<i64> = (*sequence + 1..=*sequence + batch).collect();
+        *sequence += batch;
         let ids: Vec<String> = numbers.iter().map(|n| format!("evt_{n:026}")).collect();
         let keys: Vec<Vec<u8>> = numbers.iter().map(|n| [&n.to_be_bytes()[..]; 4].concat()).collect();
         let bodies: Vec<Vec<u8>> = numbers.iter().map(|n| load::body(*n as u64)).collect();
@@ -145,7 +152,7 @@ async fn without(relay: &Relay, sequence: &mut i64, seconds: Duration) -> Values
         let values: [&(dyn tokio_postgres::types::ToSql + Sync); 7] =
             [&numbers, &ids, &keys, &ids, &heads, &bodies, &keys];
         relay.client.execute(&statement, &values).await.expect("the baseline insert");
-        stored += BATCH;
+        stored += batch;
     }
     meter.end(stored as f64).await
 }
@@ -153,7 +160,7 @@ async fn without(relay: &Relay, sequence: &mut i64, seconds: Duration) -> Values
 /// Checks that the sequence numbers of every source have no gaps.
 async fn check(relay: &Relay) {
     let sql = "select count(*) as stored, count(distinct (source, sequence)) as numbers, \
-        (select sum(last_sequence)::bigint from source_heads) as heads from events where source <> 'baseline'";
+        (select coalesce(sum(last_sequence), 0)::bigint from source_heads) as heads from events where source <> 'baseline'";
     let row = relay.database.query_one(sql, &[]).await;
     let (stored, numbers, heads): (i64, i64, i64) = (row.get("stored"), row.get("numbers"), row.get("heads"));
     assert!(stored == numbers && stored == heads, "{stored} stored, {numbers} numbers, heads at {heads}");

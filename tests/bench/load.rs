@@ -3,8 +3,8 @@
 use crate::relay::ADMIN;
 use hooks_testkit::sign;
 use std::net::SocketAddr;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, LazyLock};
 use std::time::{Duration, Instant};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
@@ -16,9 +16,13 @@ static NUMBER: AtomicU64 = AtomicU64::new(0);
 
 /// A body of about 1.5 KB, similar to those of real providers.
 pub fn body(number: u64) -> Vec<u8> {
-    let filler: String =
-        (0..24).map(|n| format!("\"field_{n}\":\"value {number} of an ordinary event\",")).collect();
-    format!("{{\"type\":\"deploy_ended\",\"data\":{{{filler}\"id\":\"evt-{number}\"}}}}").into_bytes()
+    static PARTS: LazyLock<Vec<String>> = LazyLock::new(|| {
+        let filler: String =
+            (0..24).map(|n| format!(r#""field_{n}":"value # of an ordinary event","#)).collect();
+        let body = format!(r#"{{"type":"deploy_ended","data":{{{filler}"id":"evt-#"}}}}"#);
+        body.split('#').map(str::to_owned).collect()
+    });
+    PARTS.join(&number.to_string()).into_bytes()
 }
 
 /// The bytes of a new signed request, and its event's id.

@@ -135,12 +135,18 @@ fn at_least_one(text: &str) -> Result<usize, &'static str> {
 }
 
 fn seconds(text: &str) -> Result<Duration, &'static str> {
-    at_least_one(text).map(|seconds| Duration::from_secs(seconds as u64))
+    let seconds = text.parse().ok().filter(|seconds| (0.1..=86_400.0).contains(seconds));
+    seconds.map(Duration::from_secs_f64).ok_or("expected a number of seconds from 0.1 to 86400")
 }
 
 fn directory(text: &str) -> Result<String, &'static str> {
-    let path = std::fs::canonicalize(text).ok().filter(|path| path.join("hooks-ingest").is_file());
-    path.map(|path| path.display().to_string()).ok_or("expected a directory that contains hooks-ingest")
+    const PROGRAMS: [&str; 5] =
+        ["hooksctl", "hooks-ingest", "hooks-subscribe", "hooks-push-worker", "hooks-inspector"];
+    let path = std::fs::canonicalize(text)
+        .ok()
+        .filter(|path| PROGRAMS.iter().all(|program| path.join(program).is_file()));
+    path.map(|path| path.display().to_string())
+        .ok_or("expected a directory with hooksctl and the four services")
 }
 
 fn peer(text: &str) -> Result<(String, SocketAddr), &'static str> {

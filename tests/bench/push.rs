@@ -15,23 +15,32 @@ pub const BACKLOG: usize = 50_000;
 const PATIENCE: Duration = Duration::from_secs(300);
 
 pub async fn run(options: &Options) {
-    let relay = Relay::new().await;
-    let received = subscribe(&relay).await;
+    let mut sides = Vec::new();
+    for (name, folder) in options.builds("") {
+        let relay = Relay::of_build(&folder).await;
+        sides.push((name, (subscribe(&relay).await, relay)));
+    }
     let backlog = options.events.unwrap_or(BACKLOG);
     let mut report = Report::new(options);
     for workers in [1, 2, 4] {
-        let measure = async |build: &String| drain(&relay, build, workers, backlog, &received).await;
-        report.compare(&counted(workers, "worker"), &options.builds("hooks-push-worker"), measure).await;
+        report
+            .compare(&counted(workers, "worker"), &sides, async |(received, relay)| {
+                drain(relay, "hooks-push-worker", workers, backlog, received).await
+            })
+            .await;
     }
-    let measure = async |folder: &String| live(&relay, folder, backlog.div_ceil(2), &received).await;
-    report.compare("accepted and delivered, 16 connections", &options.builds(""), measure).await;
+    report
+        .compare("accepted and delivered, 16 connections", &sides, async |(received, relay)| {
+            live(relay, backlog.div_ceil(2), received).await
+        })
+        .await;
     report.finish();
 }
 
 /// Measures from the first webhook until the receiver has the last one.
-async fn live(relay: &Relay, folder: &str, events: usize, received: &AtomicUsize) -> Values {
-    let ingest = [relay.start(&format!("{folder}hooks-ingest")).await];
-    let worker = [relay.start(&format!("{folder}hooks-push-worker")).await];
+async fn live(relay: &Relay, events: usize, received: &AtomicUsize) -> Values {
+    let ingest = [relay.start("hooks-ingest").await];
+    let worker = [relay.start("hooks-push-worker").await];
     relay.client.batch_execute("vacuum analyze deliveries").await.expect("vacuum");
     let expected = received.load(Ordering::Relaxed) + events;
     let meter = relay.meter(&[("ingest", &ingest), ("worker", &worker)]).await;

@@ -40,24 +40,37 @@ pub struct Relay {
     pub database: TestDb,
     pub client: Client,
     pub config: ConfigFile,
+    /// The prefix of the programs: empty for this build.
+    pub folder: String,
 }
 
 impl Relay {
     /// Creates a database without events, and the tokens.
     pub async fn new() -> Self {
+        Self::of_build("").await
+    }
+
+    /// A relay with the programs in `folder`, and with their schema, because indexes and keys are part of the cost.
+    pub async fn of_build(folder: &str) -> Self {
         static CLUSTER: OnceCell<Cluster> = OnceCell::const_new();
-        let database = TestDb::on(CLUSTER.get_or_init(|| Cluster::start(Options::durable())).await).await;
+        Self::on(CLUSTER.get_or_init(|| Cluster::start(Options::durable())).await, folder).await
+    }
+
+    pub async fn on(cluster: &Cluster, folder: &str) -> Self {
+        let database = TestDb::empty_on(cluster).await;
+        let env = [("HOOKS_DATABASE_URL", &*database.url())];
+        run(&format!("{folder}hooksctl"), &["migrate"], &env, b"").await.expect_success();
         for (token, kind, scope) in [(LISTENER, "listener", "s0"), (ADMIN, "pat", "admin")] {
             let sql =
                 "insert into tokens (id, name, kind, scopes, secret_hash) values ($1, $2, $2, array[$3], $4)";
             let hash = Sha256::digest(token.as_bytes()).to_vec();
             database.execute(sql, &[&uuid::Uuid::new_v4(), &kind, &scope, &hash]).await;
         }
-        Self { client: database.client().await, database, config: config("") }
+        Self { client: database.client().await, database, config: config(""), folder: folder.to_owned() }
     }
 
     pub async fn start(&self, binary: &str) -> Service {
-        start(binary, &self.database, &self.config).await
+        start(&format!("{}{binary}", self.folder), &self.database, &self.config).await
     }
 
     /// Measures PostgreSQL and these services.
@@ -84,7 +97,7 @@ impl Relay {
     pub async fn operate(&self, args: &[&str]) {
         let inspector = self.start("hooks-inspector").await;
         let env = [("HOOKS_INSPECTOR", &*inspector.url("").await), ("HOOKS_TOKEN", ADMIN)];
-        run("hooksctl", args, &env, b"").await.expect_success();
+        run(&format!("{}hooksctl", self.folder), args, &env, b"").await.expect_success();
         stop(&inspector).await;
     }
 }

@@ -108,6 +108,12 @@ impl Report {
     /// Prints the remaining rows, and writes `<scenario>.json` and `<scenario>.svg`.
     pub fn finish(mut self) {
         self.print();
+        if self.rows.is_empty() {
+            return eprintln!(
+                "--only: no case of {} ends with this text; omit it to see all cases",
+                self.scenario
+            );
+        }
         let rows = self.rows.iter().map(|row| {
             let sides = row.sides.iter().map(|series| {
                 json!({"side": series.side, "median": median(&series.rounds), "rounds": series.rounds})
