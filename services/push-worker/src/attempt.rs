@@ -8,7 +8,7 @@ use crate::outcome::{self, Outcome};
 use crate::outgoing::{self, Label, Outgoing};
 use crate::sender::Response;
 use crate::span;
-use crate::store::{self, EventKey, Row};
+use crate::store::{self, Row};
 use futures_util::FutureExt;
 use hooks_core::Invalid;
 use hooks_core::event::Event;
@@ -185,10 +185,9 @@ async fn whole_event(context: &Context, job: &Job) -> Result<Event, Halt> {
     let kib = (size.unsigned_abs() as usize / 1024 + 1).min(crate::context::LARGE_BODIES_KIB) as u32;
     // The body owns the permit, so the memory stays reserved until the attempt ends.
     let room = context.large_bodies.clone().acquire_many_owned(kib).await.map_err(|_| Halt::GiveBack)?;
-    let key =
-        EventKey { source: event.source.clone(), sequence: event.sequence, received_at: event.received_at };
     let session = context.pool.get().await.map_err(|_| Halt::GiveBack)?;
-    let body = store::fetch_body(&session, &key).await.map_err(|_| Halt::GiveBack)?.ok_or(Halt::Expired)?;
+    let body =
+        store::fetch_body(&session, &job.claim).await.map_err(|_| Halt::GiveBack)?.ok_or(Halt::Expired)?;
     event.body = bytes::Bytes::from_owner(Held { body, _room: room });
     Ok(event)
 }
@@ -205,7 +204,7 @@ impl AsRef<[u8]> for Held {
     }
 }
 
-/// Checks that the lease covers a whole attempt and its recording, and that the claim is still valid (L8).
+/// Checks that the lease covers a whole attempt and its recording, and that the subscription is active (L8).
 async fn still_ours(context: &Context, job: &Job) -> Result<(), Halt> {
     let needed = context.settings.attempt_timeout + context.settings.margin;
     if Instant::now() + needed > job.lease_until {
@@ -215,9 +214,8 @@ async fn still_ours(context: &Context, job: &Job) -> Result<(), Halt> {
         return Ok(());
     }
     let session = context.pool.get().await.map_err(|_| Halt::GiveBack)?;
-    let (ids, tokens) = ([job.claim.id.clone()], [job.claim.token]);
-    match store::confirm(&session, &ids, &tokens).await {
-        Ok(held) if !held.is_empty() => Ok(()),
+    match store::confirm(&session, &[&job.claim.subscription]).await {
+        Ok(active) if !active.is_empty() => Ok(()),
         _ => Err(Halt::GiveBack),
     }
 }

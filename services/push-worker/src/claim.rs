@@ -12,6 +12,9 @@ use uuid::Uuid;
 
 /// The maximum number of subscriptions in one claim.
 const MAX_SUBSCRIPTIONS: usize = 64;
+/// The maximum number of deliveries per subscription in one claim. The worker sends these while the database claims
+/// more. With one large claim, each would wait for the other.
+const MAX_EACH: usize = 100;
 /// How often a claim tries other subscriptions if none of the selected ones can start a delivery.
 const ROUNDS: usize = 8;
 /// The first two losses do not count towards the limit, because other deliveries of the same worker may have caused
@@ -148,7 +151,7 @@ async fn take(
 ) -> Result<(), tokio_postgres::Error> {
     let mut quotas = quotas_for(request, picked);
     // Each statement gets this many tokens, so it is no more than the subscriptions can take.
-    let wanted = picked.iter().map(|one| one.settings.max_in_flight.max(1) as usize).sum();
+    let wanted = picked.iter().map(|one| (one.settings.max_in_flight as usize).clamp(1, MAX_EACH)).sum();
     let mut left = request.budget.min(wanted);
     let due: Vec<String> = picked.iter().filter(|one| one.has_due).map(|one| one.id.clone()).collect();
     if request.may_reclaim && !due.is_empty() {
@@ -189,7 +192,7 @@ async fn take(
 /// Divides the budget evenly between subscriptions. Those whose last attempt did not succeed get one delivery and a
 /// share of [`Unproven::more`]. Omits subscriptions that may start nothing.
 fn quotas_for(request: &ClaimRequest, picked: &[Picked]) -> Quotas {
-    let each = (request.budget / picked.len()).max(1);
+    let each = (request.budget / picked.len()).clamp(1, MAX_EACH);
     let unproven = picked.iter().filter(|one| !one.proven).count().max(1);
     let quotas = picked.iter().map(|one| {
         let first = usize::from(!request.unproven.holding.contains(&one.id));
@@ -232,7 +235,10 @@ fn new_tokens(all: &mut Vec<Uuid>, count: usize) -> Vec<Uuid> {
 
 fn new_ids(count: usize) -> Vec<String> {
     let now = OffsetDateTime::now_utc();
-    (0..count).map(|_| ids::delivery_id(now)).collect()
+    let mut ids: Vec<String> = (0..count).map(|_| ids::delivery_id(now)).collect();
+    // An index grows most cheaply at its end.
+    ids.sort_unstable();
+    ids
 }
 
 impl ClaimRequest {

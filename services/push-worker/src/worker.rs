@@ -10,23 +10,21 @@ use crate::follow_up::FollowUp;
 use crate::job::{Job, Report};
 use crate::outcome::LOST_CLAIMS;
 use crate::slot::Slot;
-use crate::store::{self, Claimed, EventKey, Fetched};
+use crate::store::{self, Claimed, Fetched};
 use hooks_core::backoff::Reconnect;
-use hooks_core::day::Day;
 use hooks_core::db::{Failure, Kept, ListenState, SessionOptions, describe, failure_of};
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use time::OffsetDateTime;
 use tokio::sync::mpsc;
 use tokio_util::task::TaskTracker;
-use uuid::Uuid;
 
 /// Bodies up to this size are loaded with the batch, once for all subscriptions. Each attempt loads larger ones itself.
 const INLINE_BODY: usize = 256 << 10;
 /// The shortest time between claims under load, because a claim of many events costs little more than one of a few. It
 /// applies neither to single events nor while any subscription has a backlog.
-const LOAD_INTERVAL: Duration = Duration::from_millis(10);
+const LOAD_INTERVAL: Duration = Duration::from_millis(20);
 /// How long a busy worker ignores a subscription that had nothing to start.
 const SKIP_FOR: Duration = Duration::from_millis(20);
 /// How often to scan without the lower bound on due times.
@@ -200,7 +198,7 @@ impl Worker {
         self.context.metrics.reclaims.inc_by(reclaimed as u64);
         let slotted = self.slotted(&batch);
         let definitions = self.definitions(&batch);
-        match self.load(&batch.claims).await {
+        match self.load(&batch).await {
             Ok(loaded) => self.spawn(slotted, &definitions, &loaded, batch.started),
             Err(error) => {
                 self.failed("cannot load claimed deliveries", &error).await;
@@ -233,29 +231,14 @@ impl Worker {
         read.collect()
     }
 
-    async fn load(&mut self, claims: &[Claimed]) -> Result<Loaded, tokio_postgres::Error> {
-        let ids: Vec<String> = claims.iter().map(|claim| claim.id.clone()).collect();
-        let tokens: Vec<Uuid> = claims.iter().map(|claim| claim.token).collect();
-        let mut days: BTreeMap<Day, BTreeSet<(String, i64)>> = BTreeMap::new();
-        let mut keys: HashMap<(String, i64), EventKey> = HashMap::new();
-        for claim in claims {
-            let name = (claim.source.clone(), claim.sequence);
-            days.entry(Day::of(claim.received_at)).or_default().insert(name.clone());
-            keys.insert(name, key_of(claim));
-        }
+    async fn load(&mut self, batch: &Batch) -> Result<Loaded, tokio_postgres::Error> {
         let session = self.database.session().await?;
-        let mut events = HashMap::new();
-        for (day, names) in days {
-            let keys: Vec<EventKey> = names.iter().filter_map(|name| keys.get(name).cloned()).collect();
-            for fetched in store::fetch_events(&session, &keys, day, INLINE_BODY).await? {
-                events.insert((fetched.event.source.clone(), fetched.event.sequence), fetched);
-            }
-        }
-        // Confirm the claims last, so that this is as recent as possible when the requests are sent.
+        let fetched = store::fetch_events(&session, &batch.claims, INLINE_BODY).await?.into_iter();
+        let events = fetched.map(|one| ((one.event.source.clone(), one.event.sequence), one)).collect();
+        // Confirm last, so that this is as recent as possible when the requests are sent.
         let confirmed = Instant::now();
-        let held = store::confirm(&session, &ids, &tokens).await?.into_iter().collect();
-        session.replan_after(confirmed.elapsed()).await;
-        Ok(Loaded { events, held, confirmed })
+        let subscriptions: Vec<&str> = batch.subscriptions.keys().map(String::as_str).collect();
+        Ok(Loaded { events, active: store::confirm(&session, &subscriptions).await?, confirmed })
     }
 
     fn spawn(
@@ -270,19 +253,20 @@ impl Worker {
             let (context, reports) = (self.context.clone(), self.reports.clone());
             let name = (claim.source.clone(), claim.sequence);
             let definition = definitions.get(&claim.subscription).cloned();
-            let report = match (loaded.held.contains(&claim.token), loaded.events.get(&name), definition) {
-                (true, Some(fetched), Some(definition)) => {
-                    let (fetched, confirmed) = (fetched.clone(), loaded.confirmed);
-                    let job = Job { claim, definition, fetched, lease_until, confirmed, slot };
-                    self.tasks.spawn(async move {
-                        let report = deliver(&context, job).await;
-                        let _ = reports.send(report).await;
-                    });
-                    continue;
-                }
-                (true, None, _) => Report::Expired(claim, slot),
-                _ => Report::Unsent(claim, slot),
-            };
+            let report =
+                match (loaded.active.contains(&claim.subscription), loaded.events.get(&name), definition) {
+                    (true, Some(fetched), Some(definition)) => {
+                        let (fetched, confirmed) = (fetched.clone(), loaded.confirmed);
+                        let job = Job { claim, definition, fetched, lease_until, confirmed, slot };
+                        self.tasks.spawn(async move {
+                            let report = deliver(&context, job).await;
+                            let _ = reports.send(report).await;
+                        });
+                        continue;
+                    }
+                    (true, None, _) => Report::Expired(claim, slot),
+                    _ => Report::Unsent(claim, slot),
+                };
             self.tasks.spawn(async move {
                 let _ = reports.send(report).await;
             });
@@ -313,13 +297,9 @@ impl Worker {
     }
 }
 
-/// The events of a batch, and which of its claims are confirmed.
+/// The events of a batch, and which of its subscriptions are still active.
 struct Loaded {
     events: HashMap<(String, i64), Fetched>,
-    held: BTreeSet<Uuid>,
+    active: Vec<String>,
     confirmed: Instant,
-}
-
-fn key_of(claim: &Claimed) -> EventKey {
-    EventKey { source: claim.source.clone(), sequence: claim.sequence, received_at: claim.received_at }
 }

@@ -1,10 +1,10 @@
 //! Plain and TLS connections.
 
 use rustls::pki_types::ServerName;
+use std::pin::pin;
 use std::sync::Arc;
-use std::time::Duration;
+use std::task::{Context, Waker};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite};
-use tokio::time::timeout;
 use tokio_rustls::TlsConnector;
 
 pub trait Io: AsyncRead + AsyncWrite + Unpin + Send {}
@@ -42,6 +42,6 @@ pub async fn secure(tls: &TlsConnector, host: &str, stream: impl Io + 'static) -
 pub async fn still_open(mut stream: Stream) -> Option<Stream> {
     // Lets the runtime learn about a close that has already arrived.
     tokio::task::yield_now().await;
-    let silent = timeout(Duration::ZERO, stream.read(&mut [0; 1])).await.is_err();
+    let silent = pin!(stream.read_u8()).poll(&mut Context::from_waker(Waker::noop())).is_pending();
     silent.then_some(stream)
 }

@@ -33,7 +33,7 @@ numbered as (
 claimed as (
     update deliveries d
     set state = 'processing', claim_token = ($4::uuid[])[n.n],
-        claim_expires_at = clock_timestamp() + $5::float8 * interval '1 second',
+        claim_expires_at = statement_timestamp() + $5::float8 * interval '1 second',
         claimed_by = $6, lost_claims = (d.state = 'processing')::int
     from numbered n
     where d.id = n.id

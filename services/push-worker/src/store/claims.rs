@@ -187,10 +187,10 @@ pub async fn fan_out(
     rows.iter().map(Claimed::try_from_row).collect()
 }
 
-/// Returns the tokens of the claims that may be sent now.
-pub async fn confirm(session: &Session, ids: &[String], tokens: &[Uuid]) -> Result<Vec<Uuid>, Error> {
-    let rows = session.rows(CONFIRM, &[&ids, &tokens]).await?;
-    Ok(rows.iter().map(|row| row.get("claim_token")).collect())
+/// Returns the subscriptions whose claims may be sent now.
+pub async fn confirm(session: &Session, subscriptions: &[&str]) -> Result<Vec<String>, Error> {
+    let rows = session.rows(CONFIRM, &[&subscriptions]).await?;
+    Ok(rows.iter().map(|row| row.get("subscription_id")).collect())
 }
 
 /// Returns unsent claims. The result is how many were still valid.

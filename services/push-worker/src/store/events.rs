@@ -5,15 +5,7 @@ use bytes::Bytes;
 use hooks_core::day::Day;
 use hooks_core::db::FromRow;
 use hooks_core::event::Event;
-use time::OffsetDateTime;
-
-/// The position of an event in the log. `received_at` selects the partition.
-#[derive(Debug, Clone, PartialEq, Eq, Hash)]
-pub struct EventKey {
-    pub source: String,
-    pub sequence: i64,
-    pub received_at: OffsetDateTime,
-}
+use std::collections::{BTreeMap, BTreeSet};
 
 /// An event, perhaps without its body.
 #[derive(Debug, Clone, FromRow)]
@@ -24,25 +16,43 @@ pub struct Fetched {
     pub missing: Option<i32>,
 }
 
-/// Loads events of one day, without bodies that are larger than `inline` bytes.
+/// Loads the event of each claim once, without bodies that are larger than `inline` bytes.
 pub async fn fetch_events(
     session: &Session,
-    keys: &[EventKey],
-    day: Day,
+    claims: &[Claimed],
     inline: usize,
 ) -> Result<Vec<Fetched>, Error> {
-    let sources: Vec<&str> = keys.iter().map(|key| key.source.as_str()).collect();
-    let sequences: Vec<i64> = keys.iter().map(|key| key.sequence).collect();
-    let times: Vec<OffsetDateTime> = keys.iter().map(|key| key.received_at).collect();
-    let statement = session.statement_on(FETCH_EVENTS, day).await?;
-    let rows = session
-        .query(&statement, &[&sources, &sequences, &times, &day.start(), &day.end(), &(inline as i32)])
-        .await?;
+    let mut days: BTreeMap<Day, BTreeSet<(&str, i64)>> = BTreeMap::new();
+    for claim in claims {
+        days.entry(Day::of(claim.received_at)).or_default().insert((&claim.source, claim.sequence));
+    }
+    let mut rows = Vec::new();
+    for (day, events) in days {
+        let (sources, firsts, lasts) = ranges(&Vec::from_iter(events));
+        let statement = session.statement_on(FETCH_EVENTS, day).await?;
+        let (start, end, inline) = (day.start(), day.end(), inline as i32);
+        rows.extend(session.query(&statement, &[&sources, &firsts, &lasts, &start, &end, &inline]).await?);
+    }
     rows.iter().map(Fetched::try_from_row).collect()
 }
 
+/// The source, the first and the last number of each run of consecutive events. One index search finds a whole run.
+fn ranges<'a>(events: &[(&'a str, i64)]) -> (Vec<&'a str>, Vec<i64>, Vec<i64>) {
+    let runs = events.chunk_by(|&(source, sequence), &next| next == (source, sequence + 1));
+    runs.map(|run| (run[0].0, run[0].1, run[run.len() - 1].1)).collect()
+}
+
 /// Loads a large body. Returns None if the event no longer exists.
-pub async fn fetch_body(session: &Session, key: &EventKey) -> Result<Option<Bytes>, Error> {
-    let row = session.row(FETCH_BODY, &[&key.source, &key.sequence, &key.received_at]).await?;
+pub async fn fetch_body(session: &Session, claim: &Claimed) -> Result<Option<Bytes>, Error> {
+    let row = session.row(FETCH_BODY, &[&claim.source, &claim.sequence, &claim.received_at]).await?;
     Ok(row.map(|row| Bytes::from(row.get::<_, Vec<u8>>("body"))))
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn range_ends_at_a_gap_and_at_another_source() {
+        let ranges = super::ranges(&[("a", 1), ("a", 2), ("a", 4), ("b", 5), ("b", 6)]);
+        assert_eq!(ranges, (vec!["a", "a", "b"], vec![1, 4, 5], vec![2, 4, 6]));
+    }
 }

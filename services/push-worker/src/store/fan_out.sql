@@ -9,6 +9,8 @@
 -- Sequences have gaps, so this only considers existing events. If the day has no more events, the cursor moves to just
 -- before the next day or, if there is none, to the head. This skips no event, because a snapshot that shows a head also
 -- shows all events up to it.
+--
+-- All leases end at the same time, so that they share one entry of `deliveries_due`, and claims skip few dead ones.
 with room as materialized (
     select a.subscription_id, a.place, r.source, r.cursor,
         greatest(0, least(a.most, r.room, 1000 - r.open, case when r.ordered then 1 - r.open end, $11))::int as room
@@ -36,7 +38,7 @@ born as (
     insert into deliveries (id, subscription_id, source, sequence, received_at, state, next_attempt_at, claim_token,
         claim_expires_at, claimed_by)
     select ($4::text[])[f.n], f.subscription_id, f.source, f.sequence, f.received_at, 'processing', clock_timestamp(),
-        ($5::uuid[])[f.n], clock_timestamp() + $6::float8 * interval '1 second', $7
+        ($5::uuid[])[f.n], statement_timestamp() + $6::float8 * interval '1 second', $7
     from fresh f
     on conflict (subscription_id, source, sequence) do nothing
     returning id, subscription_id, source, sequence, received_at, attempts, cycle_attempts as spent, claim_token, replayed,

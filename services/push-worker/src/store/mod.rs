@@ -7,7 +7,7 @@ mod results;
 
 pub use claims::{Claimed, Limits, Pick, Picked, Quotas, Reclaimed, claim_due, fan_out, pick, reclaim};
 pub use claims::{confirm, fail_unsent, give_back, give_back_unknown};
-pub use events::{EventKey, Fetched, fetch_body, fetch_events};
+pub use events::{Fetched, fetch_body, fetch_events};
 pub use filters::{
     Candidate, Page, PageLimit, Passed, Passing, Waiting, filtered, filters, has_filters, next_events,
     pass_events,
@@ -24,7 +24,8 @@ hooks_core::statements! {
     CLAIM_DUE = include_str!("claim_due.sql");
     RECLAIM = include_str!("reclaim.sql");
     FAN_OUT = include_str!("fan_out.sql");
-    CONFIRM = include_str!("confirm.sql");
+    /// Which of the subscriptions $1 are active. Runs after a claim was committed, right before sending (L8).
+    CONFIRM = "select subscription_id from subscription_cursors where subscription_id = any($1) and state = 'active'";
     FETCH_EVENTS = include_str!("fetch_events.sql");
     FETCH_BODY = "select body from events where source = $1 and sequence = $2 and received_at = $3";
     FILTERED = include_str!("filtered.sql");

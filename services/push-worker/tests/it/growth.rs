@@ -49,7 +49,7 @@ async fn statements_use_only_one_of_400_partitions() {
                 "1, '{{a}}', '{{1}}', '{{d}}', array[{token}]::uuid[], 60, 'w', {day}, {lower}, {upper}, 1"
             ),
         ),
-        ("store::FETCH_EVENTS", format!("'{{a}}', '{{1}}', array[{lower}], {lower}, {upper}, 10")),
+        ("store::FETCH_EVENTS", format!("'{{a}}', '{{1}}', '{{1}}', {lower}, {upper}, 10")),
         ("store::FETCH_BODY", format!("'a', 1, {lower}")),
     ];
     for (name, args) in &worker {
@@ -107,4 +107,19 @@ async fn backlog_of_one_subscription_does_not_slow_down_others() {
     session.batch_execute("rollback").await.expect("rollback");
     assert_eq!(picked.len(), 2);
     assert!(after - before < 100, "{} rows read to select subscriptions", after - before);
+}
+
+#[tokio::test]
+async fn plan_for_an_empty_table_does_not_read_finished_deliveries() {
+    let rig = Rig::new().await;
+    rig.db.execute("vacuum analyze deliveries", &[]).await;
+    let sql =
+        "set enable_seqscan = off; set enable_bitmapscan = off; explain select * from subscription_room";
+    let plan = rig.session().await.simple_query(sql).await.expect("a plan");
+    let lines = plan.iter().filter_map(|message| match message {
+        tokio_postgres::SimpleQueryMessage::Row(row) => row.get(0),
+        _ => None,
+    });
+    let scans: Vec<&str> = lines.filter(|line| line.contains(" on deliveries")).collect();
+    assert!(scans.len() == 2 && scans.iter().all(|scan| scan.contains("deliveries_due")), "{scans:?}");
 }

@@ -389,3 +389,24 @@ async fn finished_deliveries_are_deleted_with_their_attempts() {
     let left: i64 = rig.db.query_one("select count(*) from attempts", &[]).await.get(0);
     assert_eq!(left, 0);
 }
+
+#[tokio::test]
+async fn attempt_that_is_recorded_during_a_delete_leaves_no_orphan() {
+    let rig = Rig::new().await;
+    let session = rig.session().await;
+    let claimed = rig.one_claimed(&session).await;
+    session.batch_execute("begin").await.expect("begin");
+    record(&session, success(&claimed)).await;
+    let commit = async {
+        let waiting =
+            "select from pg_stat_activity where wait_event_type = 'Lock' and datname = current_database()";
+        until(crate::rig::PATIENCE, "the delete to wait", async || {
+            !rig.db.query(waiting, &[]).await.is_empty()
+        })
+        .await;
+        session.batch_execute("commit").await.expect("commit");
+    };
+    assert_eq!(tokio::join!(rig.db.execute("delete from deliveries", &[]), commit).0, 1);
+    assert_eq!(crate::rig::record_all(&session, 1, &[success(&claimed)]).await, []);
+    assert!(rig.db.query("select from attempts", &[]).await.is_empty());
+}

@@ -324,7 +324,7 @@ async fn wk16_nothing_is_sent_after_a_delete_or_pause_during_a_fan_out() {
         };
         let (acted, ()) = tokio::join!(act, commit);
         acted.expect("the operator's action");
-        let sendable = store::confirm(&session, &ids, &tokens).await.expect("asked");
+        let sendable = store::confirm(&session, &[&subscription]).await.expect("asked");
         assert!(sendable.is_empty(), "none may be sent");
         let expected = if deletes { "cancelled" } else { "processing" };
         assert_eq!(rig.count(expected).await, 3);

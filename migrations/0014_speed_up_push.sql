@@ -1,0 +1,48 @@
+-- Makes claims and their results cheaper (shared/adr/0012-push-records-in-one-statement.md).
+
+insert into schema_versions (version, oldest_build) values (14, 1);
+
+-- As before, but `order by` selects the index of open deliveries. Without it, a plan that was made for an empty table
+-- could read all finished deliveries of the subscription.
+create or replace view subscription_room as
+select c.subscription_id, c.source, c.cursor, s.ordered, o.busy, o.open,
+    greatest(0, least(
+        s.max_in_flight - o.busy,
+        case when s.ordered then 1 - o.busy end,
+        case when c.probe_at is not null then 1 - o.busy end,
+        case when s.rate is not null then floor(least(greatest(s.rate, 1),
+            c.rate_left + extract(epoch from clock_timestamp() - c.rate_at)::real * s.rate))::int end))::int as room
+from subscription_cursors c
+join push_subscriptions s on s.id = c.subscription_id
+cross join lateral (
+    -- Both counts stay cheap after a replay of a million deliveries, because those are due in the past.
+    select
+        (select count(*) from (
+            select from deliveries d
+            where d.subscription_id = c.subscription_id and d.state = 'processing'
+                and coalesce(d.claim_expires_at, d.next_attempt_at) > statement_timestamp()
+            order by coalesce(d.claim_expires_at, d.next_attempt_at)) busy)::int as busy,
+        (select count(*) from (
+            select from deliveries d
+            where d.subscription_id = c.subscription_id and d.state in ('pending', 'processing')
+            order by coalesce(d.claim_expires_at, d.next_attempt_at)
+            limit 1000) open)::int as open
+    -- Otherwise PostgreSQL counts again for each use of a column.
+    offset 0
+) o;
+
+-- In the order of recorders, to avoid deadlocks.
+lock table deliveries, attempts;
+
+-- The key cost a query and a row lock per attempt. Recorders have locked the delivery anyway, so it exists. A delete
+-- waits for that lock, and the trigger then sees the new attempt.
+alter table attempts drop constraint if exists attempts_delivery_id_fkey;
+
+create or replace function delete_attempts() returns trigger language plpgsql as $$
+begin
+    delete from public.attempts where delivery_id = old.id;
+    return null;
+end
+$$;
+
+create or replace trigger delete_attempts after delete on deliveries for each row execute function delete_attempts();
