@@ -35,9 +35,9 @@ pub struct Committer {
 
 /// Why a batch was not stored.
 enum Failed {
-    /// Somebody else holds a lock. Other sources get their turn before the next attempt.
-    Locked(String),
-    /// Unknown result or temporary error: send the same batch again.
+    /// The connection is closed, and the result may be unknown: connect, and send the same batch again.
+    Lost(String),
+    /// The cause may be one source, such as a locked head, or this lane: return the batch to the queue.
     Retry(String),
     /// The database rejects a value in this batch.
     BadValue(String),
@@ -61,9 +61,13 @@ impl Committer {
         self.number
     }
 
+    pub fn is_connected(&self) -> bool {
+        self.database.is_open()
+    }
+
     /// Connects early, so that the first event does not have to wait.
     pub async fn connect(&mut self) {
-        self.connected(Instant::now() + Duration::from_secs(1)).await;
+        let _ = self.connected(Instant::now() + Duration::from_secs(1)).await;
     }
 
     /// Stores a batch and answers its jobs. Returns those that must be tried again. They keep their keys, so that an
@@ -83,7 +87,7 @@ impl Committer {
                     "the database rejects a batch, storing it row by row: {reason}");
                 return Box::pin(self.store_singly(batch)).await;
             }
-            Err(Failed::BadValue(reason) | Failed::Locked(reason) | Failed::Retry(reason)) => {
+            Err(Failed::BadValue(reason) | Failed::Lost(reason) | Failed::Retry(reason)) => {
                 return self.without_expired(batch, reason);
             }
         }
@@ -106,9 +110,10 @@ impl Committer {
     fn without_expired(&self, batch: Vec<Job>, reason: String) -> Vec<Job> {
         let (expired, left): (Vec<_>, Vec<_>) =
             batch.into_iter().partition(|job| job.since.elapsed() >= self.settings.deadline);
-        if expired.is_empty() {
+        if left.first().is_some_and(|job| !job.has_failed) {
             log::warn!(lane = self.number, rows = left.len(); "cannot store a batch, trying again: {reason}");
-        } else {
+        }
+        if !expired.is_empty() {
             log::error!(lane = self.number, rows = expired.len();
                 "gave up on events; it is unknown whether they were stored: {reason}");
         }
@@ -118,7 +123,7 @@ impl Committer {
 
     /// Sends the same batch, with the same keys, until the result is certain. A query for the rows could miss them
     /// while the commit of a lost connection is still being flushed. Sending again waits for that commit on the heads'
-    /// locks, and then finds the rows. A batch of several sources ends at its first error, which only one may have caused.
+    /// locks, and then finds the rows.
     async fn commit(&mut self, batch: &[Job], deadline: Instant) -> Result<Vec<Option<Stored>>, Failed> {
         let mut repairs = 0;
         let mut last = String::from("the database cannot be reached");
@@ -126,7 +131,7 @@ impl Committer {
             if Instant::now() >= deadline {
                 return Err(Failed::Retry(last));
             }
-            let Some(session) = self.connected(deadline).await else { return Err(Failed::Retry(last)) };
+            let session = self.connected(deadline).await?;
             match self.try_once(&session, batch, deadline).await {
                 Ok(stored) if stored.iter().all(Option::is_some) => return Ok(stored),
                 Ok(stored) => {
@@ -146,7 +151,7 @@ impl Committer {
                         }
                     }
                 }
-                Err(Failed::Retry(reason)) if !is_shared(batch) => last = reason,
+                Err(Failed::Lost(reason)) => last = reason,
                 Err(failed) => return Err(failed),
             }
         }
@@ -176,17 +181,17 @@ impl Committer {
         }
         Err(match error.failure() {
             Failure::BadValue => Failed::BadValue(reason),
-            Failure::Contended => Failed::Locked(reason),
+            Failure::Contended => Failed::Retry(reason),
             Failure::Lost => {
                 self.database.close();
-                Failed::Retry(reason)
+                Failed::Lost(reason)
             }
             // A demoted server accepts connections but rejects every write. Back off, or this would reconnect in a
             // loop.
             Failure::ReadOnly => {
                 self.database.close();
                 self.back_off(deadline).await;
-                Failed::Retry(reason)
+                Failed::Lost(reason)
             }
             Failure::Cancelled | Failure::Exhausted => {
                 self.back_off(deadline).await;
@@ -239,21 +244,17 @@ impl Committer {
         Ok(())
     }
 
-    /// The open session, or a new one, for which it tries until the deadline.
-    async fn connected(&mut self, deadline: Instant) -> Option<Arc<Session>> {
-        loop {
-            let limit = Duration::from_secs(3).min(deadline.saturating_duration_since(Instant::now()));
-            match timeout(limit.max(Duration::from_millis(50)), self.prepared()).await {
-                Ok(Ok(session)) => return Some(session),
-                Ok(Err(error)) => log::debug!(lane = self.number; "cannot connect: {}", describe(&error)),
-                Err(_) => log::debug!(lane = self.number; "cannot connect in time"),
-            }
-            self.database.close();
-            if Instant::now() >= deadline {
-                return None;
-            }
-            self.back_off(deadline).await;
-        }
+    /// The open session, or a new one. Tries only once, because another lane may still be connected.
+    async fn connected(&mut self, deadline: Instant) -> Result<Arc<Session>, Failed> {
+        let limit = Duration::from_secs(3).min(deadline.saturating_duration_since(Instant::now()));
+        let reason = match timeout(limit.max(Duration::from_millis(50)), self.prepared()).await {
+            Ok(Ok(session)) => return Ok(session),
+            Ok(Err(error)) => describe(&error),
+            Err(_) => "no answer in time".to_owned(),
+        };
+        self.database.close();
+        self.back_off(deadline).await;
+        Err(Failed::Retry(format!("the database cannot be reached: {reason}")))
     }
 
     /// A session with the statements of a burst prepared, so that a burst needs only one round trip.

@@ -43,6 +43,8 @@ pub async fn run(mut idle: Vec<Committer>, mut arriving: UnboundedReceiver<Job>,
         while let Ok(job) = arriving.try_recv() {
             queue.push(job);
         }
+        // The last lane goes first. The server may refuse new connections while it still serves open ones.
+        idle.sort_by_key(Committer::is_connected);
         while awaited.is_none()
             && queue.has_batch()
             && let Some(mut lane) = idle.pop()

@@ -1,5 +1,5 @@
 //! Group commit. A lane is one connection. It stores the waiting events of all sources in one transaction, and answers
-//! when the commit is flushed. There is no timer: the next batch collects while the current one commits.
+//! when the commit is flushed. The next batch collects while the current one commits.
 
 mod batch;
 mod burst;

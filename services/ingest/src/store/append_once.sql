@@ -29,8 +29,8 @@ heads as materialized (
                 and e.dedupe_key = i.dedupe_key
                 and (e.event_id = ($2::text[])[n]
                     or e.received_at > statement_timestamp() - make_interval(secs => ($4::bigint[])[n])))
-        -- As in lock_heads: a batch of several sources waits only briefly.
-        and case when $1[1] = all($1) then true else (select set_config('lock_timeout', '100ms', true) <> '') end
+        -- As in lock_heads: wait only briefly.
+        and (select set_config('lock_timeout', '100ms', true) <> '')
     -- The database sorts, as in lock_heads: another order could cause deadlocks.
     order by h.source
 ),

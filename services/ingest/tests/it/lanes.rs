@@ -5,7 +5,7 @@ use futures_util::future::{join, join_all};
 use hooks_testkit::db::TestDb;
 use hooks_testkit::gate::Gate;
 use hooks_testkit::http::RawResponse;
-use hooks_testkit::proxy::{At, Proxy};
+use hooks_testkit::proxy::{At, Cut, Proxy};
 
 /// Both sources have one event. The deadline is so long that a test fails before an event expires.
 async fn behind_a_proxy(lanes: usize) -> (Stage, Proxy) {
@@ -97,6 +97,35 @@ async fn rejected_value_does_not_fail_the_other_sources_of_its_batch() {
     let requests = async { futures_util::join!(to_hub(&stage, "x"), to_hub(&stage, "1"), stage.store("1")) };
     let (bad, good, other) = in_one_batch(&stage, &proxy, 4, requests).await;
     assert_eq!((bad.status, sequence(&good), other), (500, 2, 3));
+}
+
+#[tokio::test]
+async fn burst_and_single_statement_wait_only_briefly_for_locks() {
+    let stage = Stage::start().await;
+    stage.db.execute("alter table events add check (current_setting('lock_timeout') = '100ms')", &[]).await;
+    assert_eq!((stage.store("burst").await, stage.store("single").await), (1, 2));
+}
+
+#[tokio::test]
+async fn shared_batch_whose_commit_is_cut_is_stored_once() {
+    for cut in [Cut::Before, Cut::AfterForwarding, Cut::AfterAnswer] {
+        let (stage, proxy) = behind_a_proxy(1).await;
+        let requests = async {
+            let trip = proxy.cut_when(At::commit(), cut);
+            (join(to_hub(&stage, "1"), stage.store("1")).await, trip.fired())
+        };
+        let ((of_hub, of_plain), cuts) = in_one_batch(&stage, &proxy, 3, requests).await;
+        assert_eq!((sequence(&of_hub), of_plain, cuts), (2, 3, 1), "{cut:?}");
+        assert_eq!((stage.count("hub").await, stage.count("plain").await), (2, 3), "{cut:?}");
+    }
+}
+
+#[tokio::test]
+async fn connected_lane_takes_over_from_one_that_cannot_reconnect() {
+    let (stage, proxy) = behind_a_proxy(2).await;
+    stage.db.execute(&format!("alter database {} connection limit 0", stage.db.name()), &[]).await;
+    let trip = proxy.cut_when(At::commit(), Cut::AfterAnswer);
+    assert_eq!((stage.store("1").await, stage.store("2").await, trip.fired()), (2, 3, 1));
 }
 
 /// Functions in front of PostgreSQL's own move the database's clock.

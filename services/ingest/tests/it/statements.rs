@@ -75,21 +75,6 @@ async fn new_source_is_locked_before_it_gets_sequence_numbers() {
     assert_eq!(numbers(append(&second, "new", 0, 2).await), [1, 2]);
 }
 
-#[tokio::test]
-async fn only_a_batch_of_several_sources_shortens_its_wait_for_locks() {
-    let db = TestDb::create().await;
-    let client = db.client_for("ingest").await;
-    for (sources, expected) in [(["a", "b"], "100ms"), (["a", "a"], "2s")] {
-        client.batch_execute("set lock_timeout = '2s'; begin").await.expect("begin");
-        client.query(store::LOCK_HEADS.text, &[&sources.to_vec()]).await.expect("lock the heads");
-        assert_eq!(
-            client.query_one("show lock_timeout", &[]).await.expect("a row").get::<_, &str>(0),
-            expected
-        );
-        client.batch_execute("commit").await.expect("commit");
-    }
-}
-
 /// Counts the partitions of `events` that the open transaction of `client` has locked.
 async fn locked_partitions(db: &TestDb, client: &Client) -> i64 {
     let pid: i32 = client.query_one("select pg_backend_pid()", &[]).await.expect("a pid").get(0);

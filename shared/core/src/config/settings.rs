@@ -8,7 +8,7 @@ use std::time::Duration;
 /// `ingest:`
 #[derive(Debug, Clone, Copy)]
 pub struct IngestSettings {
-    /// The number of parallel committers. All events of a source go to the same one.
+    /// The number of connections that store events.
     pub lanes: usize,
     /// The maximum number of bytes of request bodies in memory.
     pub byte_budget: u64,

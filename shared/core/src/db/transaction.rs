@@ -83,6 +83,10 @@ impl Kept {
         Ok(Arc::clone(self.session.insert(open)))
     }
 
+    pub fn is_open(&self) -> bool {
+        self.session.as_ref().is_some_and(|open| !open.is_broken())
+    }
+
     /// Closes the session. The next use opens a new one.
     pub fn close(&mut self) {
         self.session = None;
