@@ -47,7 +47,7 @@ pub async fn run(options: &Options) {
     let mut sizes = vec![most, MOST, MOST / 100];
     sizes.retain(|size| *size <= most);
     sizes.dedup();
-    // As in deploy/docker-compose.production.yml.
+    // Buffers and compression as in deploy/docker-compose.production.yml.
     let settings = pg::Options::durable().with("shared_buffers", "1GB").with("wal_compression", "lz4");
     let cluster = Cluster::start(settings).await;
     let mut sides = Vec::new();
@@ -68,7 +68,9 @@ pub async fn run(options: &Options) {
     for ((_, Filled { relay, .. }), size) in sides.iter().zip(sizes) {
         ingest(relay, size / 100).await;
     }
-    report.compare("ingest, under steady load", &sides, async |side| ingest(&side.relay, each).await).await;
+    report
+        .compare("ingest, later between checkpoints", &sides, async |side| ingest(&side.relay, each).await)
+        .await;
     report
         .compare("push, 1 worker", &sides, async |Filled { relay, received }| {
             drain(relay, "hooks-push-worker", 1, each, received).await

@@ -18,7 +18,7 @@ static NUMBER: AtomicU64 = AtomicU64::new(0);
 pub fn body(number: u64) -> Vec<u8> {
     static PARTS: LazyLock<Vec<String>> = LazyLock::new(|| {
         let filler: String =
-            (0..24).map(|n| format!(r#""field_{n}":"value # of an ordinary event","#)).collect();
+            (0..31).map(|n| format!(r#""field_{n}":"value # of an ordinary event","#)).collect();
         let body = format!(r#"{{"type":"deploy_ended","data":{{{filler}"id":"evt-#"}}}}"#);
         body.split('#').map(str::to_owned).collect()
     });

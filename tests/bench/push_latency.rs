@@ -12,7 +12,6 @@ use std::time::{Duration, Instant};
 use tokio::sync::mpsc::unbounded_channel;
 
 const BACKLOG: usize = 1_000_000;
-const PER_SECOND: u32 = 100;
 
 pub async fn run(options: &Options) {
     let relay = Relay::new().await;
@@ -35,16 +34,19 @@ pub async fn run(options: &Options) {
         options.builds("hooks-push-worker").into_iter().map(|(name, build)| (name, (build, "active")));
     let without = ("no backlog".to_owned(), ("hooks-push-worker".to_owned(), "paused"));
     let sides: Vec<_> = builds.chain([without]).collect();
-    let measure = async |(build, state): &(String, &str)| {
-        let sql = "update subscription_cursors set state = $1 where source = 's1'";
-        relay.database.execute(sql, &[state]).await;
-        let worker = relay.start(build).await;
-        let services = [("ingest", slice::from_ref(&ingest)), ("worker", slice::from_ref(&worker))];
-        let meter = relay.meter(&services);
-        let values = latencies(address, PER_SECOND, options.seconds, &mut arrivals, meter).await;
-        stop(&worker).await;
-        values
-    };
-    report.compare("from the 2xx to the receiver", &sides, measure).await;
+    // At the higher rate, the worker pauses between claims.
+    for rate in [100, 1_000] {
+        let measure = async |(build, state): &(String, &str)| {
+            let sql = "update subscription_cursors set state = $1 where source = 's1'";
+            relay.database.execute(sql, &[state]).await;
+            let worker = relay.start(build).await;
+            let services = [("ingest", slice::from_ref(&ingest)), ("worker", slice::from_ref(&worker))];
+            let meter = relay.meter(&services);
+            let values = latencies(address, rate, options.seconds, &mut arrivals, meter).await;
+            stop(&worker).await;
+            values
+        };
+        report.compare(&format!("from the 2xx to the receiver, {rate} events/s"), &sides, measure).await;
+    }
     report.finish();
 }
