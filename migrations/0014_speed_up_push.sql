@@ -2,6 +2,26 @@
 
 insert into schema_versions (version, oldest_build) values (14, 1);
 
+-- Workers wait while this waits, and take these locks in several orders. So each try ends before it counts as a deadlock.
+do $$
+begin
+    set local lock_timeout = '150ms';
+    for try in 1..60 loop
+        begin
+            lock table subscription_cursors, subscription_room, deliveries, attempts;
+            return;
+        exception when lock_not_available or deadlock_detected then
+            -- Outwaits autovacuum, which gives way only after a second. Workers do not wait for this lock.
+            set local lock_timeout = '60s';
+            lock table deliveries, attempts in share update exclusive mode;
+            set local lock_timeout = '150ms';
+            perform pg_sleep(1);
+        end;
+    end loop;
+    raise 'another session, such as a backup, keeps using the table deliveries; run `hooksctl migrate` again after it ends';
+end
+$$;
+
 -- As before, but `order by` selects the index of open deliveries. Without it, a plan that was made for an empty table
 -- could read all finished deliveries of the subscription.
 create or replace view subscription_room as
@@ -30,9 +50,6 @@ cross join lateral (
     -- Otherwise PostgreSQL counts again for each use of a column.
     offset 0
 ) o;
-
--- In the order of recorders, to avoid deadlocks.
-lock table deliveries, attempts;
 
 -- The key cost a query and a row lock per attempt. Recorders have locked the delivery anyway, so it exists. A delete
 -- waits for that lock, and the trigger then sees the new attempt.

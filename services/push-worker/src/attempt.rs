@@ -19,7 +19,7 @@ use std::time::{Duration, Instant};
 use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::timeout_at;
 
-/// A claim is confirmed again before sending if its last confirmation is older than this.
+/// The subscription is confirmed again before sending if its last confirmation is older than this.
 const FRESH: Duration = Duration::from_millis(500);
 
 /// A request that is ready to be sent to checked addresses.

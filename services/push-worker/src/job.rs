@@ -14,7 +14,7 @@ pub struct Job {
     pub fetched: Fetched,
     /// The earliest possible end of the lease.
     pub lease_until: Instant,
-    /// When the database last confirmed the claim.
+    /// When the database last confirmed that the subscription is active.
     pub confirmed: Instant,
     pub slot: Slot,
 }

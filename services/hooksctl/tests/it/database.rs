@@ -4,7 +4,9 @@ use hooks_testkit::db::TestDb;
 use hooks_testkit::pg::Cluster;
 use hooks_testkit::port;
 use hooks_testkit::process::run;
+use hooks_testkit::until;
 use serde_json::Value;
+use std::time::Duration;
 
 use crate::support::{Relay, assert_says};
 
@@ -181,4 +183,27 @@ async fn unreachable_database_exits_with_5_and_hides_the_password() {
     let output = run("hooksctl", &["verify"], &[("HOOKS_DATABASE_URL", "hunter2")], b"").await;
     assert_says(&output, 2, &["HOOKS_DATABASE_URL", "postgres://"]);
     assert!(!output.stderr.contains("hunter2"), "{}", output.stderr);
+}
+
+/// Migration 14 locks the tables of push.
+#[tokio::test]
+async fn upgrade_waits_for_a_long_reader_without_blocking_workers() {
+    let db = TestDb::create().await;
+    for table in ["refinery_schema_history", "schema_versions"] {
+        db.execute(&format!("delete from {table} where version >= 14"), &[]).await;
+    }
+    let backup = db.client().await;
+    backup.batch_execute("begin; select from deliveries").await.expect("a reader");
+    let work = async {
+        let pausing =
+            "select from pg_stat_activity where datname = current_database() and wait_event = 'PgSleep'";
+        until(Duration::from_secs(60), "the migration to pause", async || {
+            !db.query(pausing, &[]).await.is_empty()
+        })
+        .await;
+        db.execute("update deliveries set lost_claims = 0", &[]).await;
+        backup.batch_execute("commit").await.expect("commit");
+    };
+    let (migrated, ()) = tokio::join!(ctl(&db, &["migrate"]), work);
+    assert!(migrated.expect_success().stdout.contains("speed_up_push"));
 }
