@@ -139,7 +139,8 @@ pub async fn offered(addresses: &[SocketAddr], shape: Shape, seconds: Duration) 
 async fn without(relay: &Relay, sequence: &mut i64, batch: i64, seconds: Duration) -> Values {
     let statement = relay.client.prepare(INSERT).await.expect("the baseline statement");
     relay.client.batch_execute("set plan_cache_mode = force_generic_plan").await.expect("a setting");
-    let headers = vec![b'h'; 330];
+    // As long as the real ones. PostgreSQL would compress a longer row, and write less.
+    let headers = vec![b'h'; 180];
     let meter = relay.meter(&[]).await;
     let (began, mut stored) = (Instant::now(), 0);
     while began.elapsed() < seconds {
