@@ -15,6 +15,9 @@ const MAX_SUBSCRIPTIONS: usize = 64;
 /// The maximum number of deliveries per subscription in one claim. The worker sends these while the database claims
 /// more. With one large claim, each would wait for the other.
 const MAX_EACH: usize = 100;
+/// A claim with this many deliveries, beyond one per subscription, means load. With a small number, the events that
+/// arrive during one pause would always cause the next.
+const LOAD: usize = 32;
 /// How often a claim tries other subscriptions if none of the selected ones can start a delivery.
 const ROUNDS: usize = 8;
 /// The first two losses do not count towards the limit, because other deliveries of the same worker may have caused
@@ -255,13 +258,13 @@ impl ClaimRequest {
 }
 
 impl Batch {
-    /// Whether events arrive faster than one per claim, and this claim has left none of them waiting.
+    /// Whether this claim has taken many new events, and has left none waiting.
     pub fn keeps_up_with_load(&self) -> bool {
         let has_newest = |one: &Picked| {
             let mut own = self.claims.iter().filter(|claim| claim.subscription == one.id);
             !one.has_due && own.any(|claim| claim.sequence >= one.newest)
         };
-        self.claims.len() > self.subscriptions.len()
+        self.claims.len() >= self.subscriptions.len() + LOAD
             && self.subscriptions.len() < MAX_SUBSCRIPTIONS
             && self.subscriptions.values().all(has_newest)
     }

@@ -23,7 +23,7 @@ use tokio_util::task::TaskTracker;
 /// Bodies up to this size are loaded with the batch, once for all subscriptions. Each attempt loads larger ones itself.
 const INLINE_BODY: usize = 256 << 10;
 /// The shortest time between claims under load, because a claim of many events costs little more than one of a few. It
-/// applies neither to single events nor while any subscription has a backlog.
+/// applies neither to light traffic nor while any subscription has a backlog.
 const LOAD_INTERVAL: Duration = Duration::from_millis(20);
 /// How long a busy worker ignores a subscription that had nothing to start.
 const SKIP_FOR: Duration = Duration::from_millis(20);

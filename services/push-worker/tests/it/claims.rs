@@ -290,14 +290,14 @@ async fn events_and_retries_of_a_paused_source_wait() {
 }
 
 #[tokio::test]
-async fn worker_pauses_only_after_claiming_all_of_several_new_events() {
-    let rig = Rig::new().await;
-    let session = rig.session().await;
-    rig.subscribe("one", "http://127.0.0.1:1/").await;
-    for (new, budget, pauses) in [(1, 5, false), (3, 2, false), (1, 5, true)] {
-        rig.events(new).await;
-        let batch = claim(&session, &claim_request(budget)).await.expect("a claim");
-        assert_eq!(batch.keeps_up_with_load(), pauses, "{new} new events, budget {budget}");
+async fn worker_pauses_between_claims_neither_for_a_few_events_nor_for_a_backlog() {
+    for (events, claimed, pauses) in [(32, 32, false), (33, 33, true), (101, 100, false)] {
+        let rig = Rig::new().await;
+        rig.subscribe("one", "http://127.0.0.1:9/").await;
+        rig.db.execute("update push_subscriptions set max_in_flight = 200", &[]).await;
+        rig.many_events(events).await;
+        let batch = claim(&rig.session().await, &claim_request(200)).await.expect("a claim");
+        assert_eq!((batch.claims.len(), batch.keeps_up_with_load()), (claimed, pauses), "{events} events");
     }
 }
 
