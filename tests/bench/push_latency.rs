@@ -34,7 +34,7 @@ pub async fn run(options: &Options) {
         options.builds("hooks-push-worker").into_iter().map(|(name, build)| (name, (build, "active")));
     let without = ("no backlog".to_owned(), ("hooks-push-worker".to_owned(), "paused"));
     let sides: Vec<_> = builds.chain([without]).collect();
-    // At the higher rate, the worker pauses between claims.
+    // Both rates are too low for the pause between claims, which adds up to 20 ms.
     for rate in [100, 1_000] {
         let measure = async |(build, state): &(String, &str)| {
             let sql = "update subscription_cursors set state = $1 where source = 's1'";

@@ -36,14 +36,14 @@ pub async fn run(mut idle: Vec<Committer>, mut arriving: UnboundedReceiver<Job>,
                 queue.expire(deadline);
                 awaited.take_if(|(_, began)| began.elapsed() >= SLOW);
             }
-            // While they could not start anyway, new events do not wake this task.
+            // New events wake this task only if they need not wait for a batch.
             Some(job) = arriving.recv(), if awaited.is_none() => queue.push(job),
             else => return,
         }
         while let Ok(job) = arriving.try_recv() {
             queue.push(job);
         }
-        // The last lane goes first. The server may refuse new connections while it still serves open ones.
+        // Prefer connected lanes: the server may refuse new connections while it still serves open ones.
         idle.sort_by_key(Committer::is_connected);
         while awaited.is_none()
             && queue.has_batch()

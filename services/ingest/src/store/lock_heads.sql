@@ -6,7 +6,7 @@ with log as (select from events)
 insert into source_heads (source)
 select distinct source
 from unnest($1::text[]) source
--- Wait only briefly, so that a locked head keeps neither the batch nor the lane from other sources.
+-- Wait only briefly, so that a locked head does not delay other sources.
 where (select set_config('lock_timeout', '100ms', true) <> '')
 order by source
 on conflict (source) do update set last_sequence = source_heads.last_sequence where false
