@@ -71,25 +71,38 @@ async fn first_run_starts_with_new_events_and_the_next_one_where_it_began() {
 async fn every_target_has_its_own_cursor() {
     let (relay, receiver) = (Relay::start().await, Receiver::start().await);
     relay.store("one", b"1").await;
-    let run = async |path: &str, more: &[&str], expected: usize| {
+    let forwards_only = async |sequence: &str, path: &str, more: &[&str]| {
+        receiver.clear();
         let to = receiver.url(path);
         let forward = relay.ctl(&[&["forward", "demo", "--to", &to], more].concat()).start();
-        until(PATIENCE, "the requests", async || {
-            let got = receiver.requests_to(path).len();
-            if got == expected { Ok(()) } else { Err(got) }
-        })
-        .await;
-        interrupt(forward).await
+        // The request alone is not enough: the cursor moves only when `forward` has read the response.
+        forward.wait_log(&format!("seq={sequence}"), PATIENCE).await;
+        interrupt(forward).await;
+        assert_eq!(bodies(&receiver), [sequence], "{path}");
     };
-    run("/a", &["--since", "0"], 1).await;
-    run("/b", &["--since", "0"], 1).await;
+    forwards_only("1", "/a", &["--since", "0"]).await;
+    forwards_only("1", "/b", &["--since", "0"]).await;
     relay.store("two", b"2").await;
-    run("/a", &[], 2).await;
+    forwards_only("2", "/a", &[]).await;
     // The cursor of /a does not apply to /b.
-    run("/b", &[], 2).await;
-    run("/c", &["--since", "1", "--name", "shared"], 1).await;
+    forwards_only("2", "/b", &[]).await;
+    forwards_only("2", "/c", &["--since", "1", "--name", "shared"]).await;
     relay.store("three", b"3").await;
-    run("/d", &["--name", "shared"], 1).await;
+    forwards_only("3", "/d", &["--name", "shared"]).await;
+}
+
+#[tokio::test]
+async fn event_that_is_interrupted_before_its_response_is_sent_again() {
+    let (relay, receiver) = (Relay::start().await, Receiver::start().await);
+    receiver.respond_in_turn("/hook", [Script::hang(), Script::status(200)]);
+    relay.store("one", b"1").await;
+    let first = forward(&relay, &receiver, &[]);
+    receiver.wait_for(1, PATIENCE).await;
+    let logs = interrupt(first).await;
+    assert!(logs.contains("0 delivered. The next run continues after demo/0."), "{logs}");
+    let _second = relay.ctl(&["forward", "demo", "--to", &receiver.url("/hook")]).start();
+    receiver.wait_for(2, PATIENCE).await;
+    assert_eq!(bodies(&receiver), ["1", "1"]);
 }
 
 #[tokio::test]
