@@ -40,6 +40,8 @@ pub struct Seams {
     pub dev: Option<Dev>,
     /// How long a request body may take to arrive.
     pub body_time: Duration,
+    /// The size of the pool of database sessions.
+    pub sessions: u32,
 }
 
 impl Default for Seams {
@@ -50,6 +52,7 @@ impl Default for Seams {
             keyring: None,
             dev: None,
             body_time: BODY_TIME,
+            sessions: SESSIONS,
         }
     }
 }
@@ -82,11 +85,11 @@ pub async fn build(config: Config, addresses: &Addresses, seams: Seams) -> Resul
         Some(keyring) => Some(keyring),
         None => Keyring::from_env(&|name| std::env::var(name).ok())?,
     };
-    let pool = db::pool(&target, SessionOptions::service(NAME), SESSIONS, SESSION_WAIT);
+    let pool = db::pool(&target, SessionOptions::service(NAME), seams.sessions, SESSION_WAIT);
     let (mut skeleton, listener) = Skeleton::start(Service::Inspector, &config, addresses, &pool, &[])?;
     let stopping = skeleton.shutdown.clone();
     let standby = standby_target.map(|target| {
-        let standby = Standby::new(&target, SessionOptions::service(NAME), SESSIONS, pool.clone());
+        let standby = Standby::new(&target, SessionOptions::service(NAME), seams.sessions, pool.clone());
         standby.watched(&skeleton.readiness, &skeleton.metrics, &stopping)
     });
     if keyring.is_none() {

@@ -1,6 +1,8 @@
 //! Tests the pages of events: what they say, and what can be done there.
 
 use crate::desk::{As, Browser, Desk, Stored};
+use hooks_inspector::app::Seams;
+use hooks_testkit::db::TestDb;
 use hooks_testkit::http::RawResponse;
 
 const LOOPBACK: &str = "push: {allow_destinations: [loopback], retry: {schedule: [1m, 1h]}}";
@@ -471,10 +473,9 @@ async fn search_becomes_the_filter_of_a_subscription() {
 
 /// If each request held a database session while it waited for a second one, they would block one another.
 #[tokio::test]
-async fn more_event_pages_than_database_sessions_load_concurrently() {
-    let (desk, ada) = open(&["push"]).await;
-    let pages = (0..32).map(|_| desk.get(As::Browser(&ada), "/events/alpha/1"));
-    for page in futures_util::future::join_all(pages).await {
-        assert_eq!(page.status, 200, "{}", page.text());
-    }
+async fn event_page_needs_one_database_session_at_a_time() {
+    let desk = Desk::with(TestDb::create().await, LOOPBACK, Seams { sessions: 1, ..Seams::default() }).await;
+    let ada = desk.person("admin", "ada@example.com", &[]).await;
+    desk.store("alpha", "20 minutes", &[Stored::default()]).await;
+    assert!(text_of(&desk.get(As::Browser(&ada), "/events/alpha/1").await).contains("alpha #1"));
 }
