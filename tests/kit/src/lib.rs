@@ -25,3 +25,12 @@ pub mod sse;
 mod until;
 
 pub use until::{Seen, until};
+
+/// How late receivers answer and the output of processes arrives. It exposes races in tests.
+fn lag() -> Option<std::time::Duration> {
+    static MILLISECONDS: std::sync::LazyLock<Option<u64>> = std::sync::LazyLock::new(|| {
+        let text = std::env::var("HOOKS_TEST_LAG_MS").ok()?;
+        Some(text.parse().expect("HOOKS_TEST_LAG_MS must be a number of milliseconds"))
+    });
+    MILLISECONDS.map(std::time::Duration::from_millis)
+}

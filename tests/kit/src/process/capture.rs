@@ -34,7 +34,7 @@ impl Capture {
     pub fn read(&self, pipe: impl Read + Send + 'static, is_stdout: bool) -> JoinHandle<()> {
         let capture = self.clone();
         std::thread::spawn(move || {
-            let mut pipe = BufReader::new(pipe);
+            let mut pipe = BufReader::new(Lagging(pipe));
             let mut line = Vec::new();
             while matches!(pipe.read_until(b'\n', &mut line), Ok(n) if n > 0) {
                 let text = String::from_utf8_lossy(&line).trim_end_matches('\n').to_owned();
@@ -49,13 +49,13 @@ impl Capture {
     }
 
     /// Shows on a screen what is written to a terminal, until the process ends.
-    pub fn watch(&self, mut terminal: File, columns: u16) -> JoinHandle<()> {
+    pub fn watch(&self, terminal: File, columns: u16) -> JoinHandle<()> {
         self.lines().screen = Some(vt100::Parser::new(ROWS, columns, 0));
         let capture = self.clone();
         std::thread::spawn(move || {
             let mut bytes = [0; 4096];
             // At the end, Linux reports an error.
-            while let Ok(count @ 1..) = terminal.read(&mut bytes) {
+            while let Ok(count @ 1..) = Lagging(&terminal).read(&mut bytes) {
                 if let Some(screen) = &mut capture.lines().screen {
                     screen.process(&bytes[..count]);
                 }
@@ -77,5 +77,14 @@ impl Capture {
 
     pub fn find(&self, substring: &str) -> Option<String> {
         self.all().lines().find(|line| line.contains(substring)).map(str::to_owned)
+    }
+}
+
+/// Delays what it reads by [`crate::lag`].
+struct Lagging<R>(R);
+
+impl<R: Read> Read for Lagging<R> {
+    fn read(&mut self, buffer: &mut [u8]) -> std::io::Result<usize> {
+        self.0.read(buffer).inspect(|_| std::thread::sleep(crate::lag().unwrap_or_default()))
     }
 }

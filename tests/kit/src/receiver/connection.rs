@@ -133,7 +133,7 @@ impl Connection<'_> {
             if let Some(gate) = &script.gate {
                 gate.pass().await;
             }
-            if let Some(delay) = script.delay {
+            if let Some(delay) = script.delay.or_else(crate::lag) {
                 sleep(delay).await;
             }
         };
