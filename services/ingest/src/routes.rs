@@ -29,6 +29,7 @@ use ipnet::IpNet;
 use sha2::{Digest, Sha256};
 use std::net::IpAddr;
 use std::sync::Arc;
+use std::time::Instant;
 use time::OffsetDateTime;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
@@ -287,7 +288,7 @@ impl Ingest {
         let (mut hold, _) = self.budget.hold(None);
         hold.grow(judged.incoming.body.len() as u64).and_then(|()| hold.keep()).map_err(BodyError::from)?;
         let event = self.event(source, judged, verified, None, None);
-        match self.lanes.store(event, hold).await {
+        match self.lanes.store(event, hold, Instant::now()).await {
             StoreOutcome::Stored { .. } => Ok(true),
             StoreOutcome::Duplicate { .. } => Ok(false),
             StoreOutcome::Refused { .. } => Err(IngestError::NotStorable),
@@ -295,16 +296,17 @@ impl Ingest {
         }
     }
 
-    /// Queues an event immediately, so that events keep the order of the calls, and waits for its commit.
+    /// Like [`Lanes::store`], with metrics and a span that starts at `began`.
     pub fn commit(
         &self,
         event: NewEvent,
         hold: Hold,
         began: OffsetDateTime,
+        since: Instant,
     ) -> impl Future<Output = StoreOutcome> + use<'_> {
         let (source, bytes) = (event.source.clone(), event.body.len() as u64);
         let span = IngestSpan::begin(&self.spans, &event, began);
-        let storing = self.lanes.store(event, hold);
+        let storing = self.lanes.store(event, hold, since);
         async move {
             let outcome = storing.await;
             if let Some(span) = span {
@@ -331,7 +333,7 @@ impl Ingest {
         began: OffsetDateTime,
     ) -> Result<HttpResponse, IngestError> {
         let delivery_id = event.delivery_id.clone().filter(|_| repeats == Repeats::Redelivery);
-        match self.commit(event, hold, began).await {
+        match self.commit(event, hold, began, Instant::now()).await {
             StoreOutcome::Stored { sequence } => Ok(acknowledge(source.verifier.ack(), sequence)),
             StoreOutcome::Duplicate { sequence } => {
                 let redelivered = self.duplicate(source, sequence, repeats, delivery_id.as_deref()).await?;

@@ -18,7 +18,7 @@ use tokio_postgres::Error;
 const BURST_TIMEOUT: Duration = Duration::from_secs(6);
 /// Time limit for finding out why append wrote nothing, and for repairing the cause.
 const REPAIR_TIMEOUT: Duration = Duration::from_secs(3);
-/// Minimum time for a batch, even if the deadline of its oldest event has passed.
+/// Minimum time for a batch, even if the deadline of its oldest event is closer.
 const MIN_BATCH_TIME: Duration = Duration::from_millis(200);
 /// How many times to repair the cause of an empty answer before giving up on a batch.
 const MAX_REPAIRS: usize = 4;
@@ -72,8 +72,10 @@ impl Committer {
 
     /// Stores a batch and answers its jobs. Returns those that must be tried again. They keep their keys, so that an
     /// earlier attempt that did commit is found instead of stored twice.
-    pub async fn store(&mut self, batch: Vec<Job>) -> Vec<Job> {
-        let oldest = batch.iter().map(|job| job.since).min().unwrap_or_else(Instant::now);
+    pub async fn store(&mut self, mut batch: Vec<Job>) -> Vec<Job> {
+        // An expired job must not be stored: the one before it may have been given up.
+        batch.extract_if(.., |job| job.since.elapsed() >= self.settings.deadline).for_each(Job::expire);
+        let Some(oldest) = batch.iter().map(|job| job.since).min() else { return batch };
         let deadline = (oldest + self.settings.deadline).max(Instant::now() + MIN_BATCH_TIME);
         match self.commit(&batch, deadline).await {
             Ok(stored) => self.answer(batch, &stored),

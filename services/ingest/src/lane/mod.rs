@@ -49,6 +49,10 @@ impl Job {
         drop(hold);
         let _ = answer.send(outcome);
     }
+
+    fn expire(self) {
+        self.finish(StoreOutcome::Unavailable { reason: "waited too long for the database".to_owned() });
+    }
 }
 
 /// Handle to the lanes of a process. Cheap to clone.
@@ -82,10 +86,18 @@ impl Lanes {
     }
 
     /// Queues an event immediately. The future waits for the result; dropping it does not cancel the storing.
-    pub fn store(&self, event: NewEvent, hold: Hold) -> impl Future<Output = StoreOutcome> + use<> {
+    ///
+    /// The deadline counts from `since`. Events that must stay in order need the same one: otherwise the first could
+    /// expire, and be sent again after the second is stored.
+    pub fn store(
+        &self,
+        event: NewEvent,
+        hold: Hold,
+        since: Instant,
+    ) -> impl Future<Output = StoreOutcome> + use<> {
         let (answer, fate) = oneshot::channel();
         // If the lane has ended, this drops the job, and `fate` ends.
-        let _ = self.queue.send(Job { event, hold, answer, since: Instant::now(), has_failed: false });
+        let _ = self.queue.send(Job { event, hold, answer, since, has_failed: false });
         // The lane answers within its own deadline. This timeout is only for a lane that hangs.
         let limit = self.deadline + Duration::from_secs(5);
         async move {

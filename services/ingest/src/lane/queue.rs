@@ -1,6 +1,6 @@
 //! The events that wait for a lane. A source is in at most one batch at a time, so its events keep their order.
 
-use super::{Job, StoreOutcome};
+use super::Job;
 use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
@@ -78,11 +78,7 @@ impl Queue {
     pub fn expire(&mut self, deadline: Duration) {
         for jobs in self.waiting.values_mut() {
             let expired = jobs.iter().take_while(|job| job.since.elapsed() >= deadline).count();
-            for job in jobs.drain(..expired) {
-                job.finish(StoreOutcome::Unavailable {
-                    reason: "waited too long for the database".to_owned(),
-                });
-            }
+            jobs.drain(..expired).for_each(Job::expire);
         }
         self.ready.retain(|source| {
             let is_empty = self.waiting[source].is_empty();

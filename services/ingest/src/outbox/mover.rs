@@ -129,7 +129,9 @@ impl Mover {
     async fn move_batch(&self, session: &Session) -> Result<usize, StoreError> {
         let began = self.ingest.clock.now();
         let (mut keys, mut storing) = (vec![], vec![]);
-        for row in session.rows(store::TAKE_OUTBOX, &[&MAX_ROWS, &MAX_BYTES]).await? {
+        let rows = session.rows(store::TAKE_OUTBOX, &[&MAX_ROWS, &MAX_BYTES]).await?;
+        let since = Instant::now();
+        for row in rows {
             let key: RowKey = (row.try_get("position")?, row.try_get("event_id")?);
             let event = match self.event(&row) {
                 Ok(event) => event,
@@ -141,7 +143,7 @@ impl Mover {
             // If the memory budget is used up, the next batch takes the rest.
             let Ok(hold) = self.ingest.budget.reserve(event.body.len() as u64) else { break };
             keys.push(key);
-            storing.push(self.ingest.commit(event, hold, began));
+            storing.push(self.ingest.commit(event, hold, began, since));
         }
         let (mut done, mut unavailable) = (vec![], None);
         for (key, outcome) in keys.into_iter().zip(join_all(storing).await) {

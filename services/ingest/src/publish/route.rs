@@ -14,7 +14,7 @@ use hooks_core::{ids, token};
 use serde::Deserialize;
 use serde_json::value::RawValue;
 use serde_json::{Map, Value, json};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 /// Maximum number of events per request.
 const MAX_EVENTS: usize = 1_000;
@@ -126,11 +126,11 @@ impl Ingest {
             ready.push(event.map_err(|why| IngestError::BadEvent(format!("event {number}: {why}")))?);
         }
         let ids: Vec<String> = ready.iter().map(|event| event.event_id.clone()).collect();
-        let began = self.clock.now();
+        let (began, since) = (self.clock.now(), Instant::now());
         let mut storing = Vec::new();
         for event in ready {
             // The request holds the memory of all bodies.
-            storing.push(self.commit(event, self.budget.reserve(0).map_err(BodyError::from)?, began));
+            storing.push(self.commit(event, self.budget.reserve(0).map_err(BodyError::from)?, began, since));
         }
         let outcomes = join_all(storing).await;
         let result = |(id, outcome)| match outcome {

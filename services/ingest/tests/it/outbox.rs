@@ -318,6 +318,25 @@ async fn old_event_that_waits_for_its_lane_is_not_stored_twice() {
 }
 
 #[tokio::test]
+async fn event_does_not_overtake_an_earlier_one_that_missed_its_deadline() {
+    let (stage, app) = start_with(|app| format!("ingest: {{commit_deadline: 1s}}\n{}", yaml(app))).await;
+    let (relay, client) = (stage.db.client().await, app.client().await);
+    relay.batch_execute("begin; select from source_heads for update").await.expect("lock");
+    // The mover queues the first event. Before the second, it marks an invalid one, which waits for this test.
+    let gate = "select pg_advisory_lock(1);
+        alter table hooks.outbox add check (problem is null or pg_advisory_xact_lock(1)::text = '')";
+    client.batch_execute(gate).await.expect("a gate");
+    let sql = "select hooks.publish('shop', 'a', to_jsonb(n)) from unnest(array[1, 0, 2]) n;
+        update hooks.outbox set source = 'plain' where body = '0'";
+    client.batch_execute(sql).await.expect("three events");
+    stage.service.wait_log("gave up on events", PATIENCE).await;
+    relay.batch_execute("commit").await.expect("unlock");
+    drop(client);
+    wait_stored(&stage, 2).await;
+    assert_eq!(bodies(&stage).await, ["1", "2"]);
+}
+
+#[tokio::test]
 async fn second_outbox_in_the_same_database_is_reported() {
     let both = "outboxes: {one: {publish: {shop: [public]}}, two: {publish: {other: [public]}}}";
     wait_reported(&Stage::with(&format!("{both}{SOURCES}")).await, "holds the outbox's lock").await;
