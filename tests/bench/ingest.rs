@@ -19,16 +19,18 @@ use std::time::{Duration, Instant};
 /// How the load is spread.
 #[derive(Debug, Clone, Copy)]
 pub struct Shape {
-    connections: usize,
-    sources: usize,
+    pub connections: usize,
+    pub sources: usize,
     processes: usize,
+    /// The percentage of requests that repeat the one before.
+    pub duplicates: u32,
 }
 
 const fn shape(connections: usize, sources: usize, processes: usize) -> Shape {
-    Shape { connections, sources, processes }
+    Shape { connections, sources, processes, duplicates: 0 }
 }
 
-const SHAPES: [Shape; 8] = [
+const SHAPES: [Shape; 9] = [
     shape(1, 1, 1),
     shape(32, 1, 1),
     shape(64, 1, 1),
@@ -37,11 +39,14 @@ const SHAPES: [Shape; 8] = [
     shape(64, SOURCES, 1),
     shape(64, SOURCES, 2),
     shape(64, 1, 2),
+    RETRIED,
 ];
 /// For benchmarks that only need a full load.
 pub const FULL: Shape = shape(64, SOURCES, 1);
 /// As much as one source can take.
 pub const ONE_SOURCE: Shape = shape(64, 1, 1);
+/// A provider that sends some events twice.
+const RETRIED: Shape = Shape { duplicates: 5, ..ONE_SOURCE };
 
 const INSERT: &str = "insert into events (source, sequence, received_at, event_id, dedupe_key, delivery_id, \
     event_type, provider_timestamp, method, target, headers, exact, remote_addr, body, body_sha256) \
@@ -53,6 +58,9 @@ const INSERT: &str = "insert into events (source, sequence, received_at, event_i
 impl fmt::Display for Shape {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}, {}", counted(self.connections, "connection"), counted(self.sources, "source"))?;
+        if self.duplicates > 0 {
+            write!(f, ", {}% duplicates", self.duplicates)?;
+        }
         if self.processes == 1 { Ok(()) } else { write!(f, ", {} processes", self.processes) }
     }
 }
@@ -77,6 +85,8 @@ pub async fn run(options: &Options) {
     let sides = [("8 sources".to_owned(), FULL), ("1 source".to_owned(), ONE_SOURCE)];
     let measure = async |shape: &Shape| with_ingest(relay, *shape, seconds).await;
     report.compare("64 connections, 8 sources against 1", &sides, measure).await;
+    let sides = [("with".to_owned(), RETRIED), ("without".to_owned(), ONE_SOURCE)];
+    report.compare("64 connections, with and without duplicates", &sides, measure).await;
     let mut sequence = 0;
     for size in [1, 64] {
         let sides = [("this build".to_owned(), true), ("PostgreSQL alone".to_owned(), false)];
@@ -114,10 +124,10 @@ pub async fn accepted(
 ) -> f64 {
     let ended = Arc::new(AtomicBool::new(false));
     let began = Instant::now();
-    let share = shape.connections / addresses.len();
+    let share = Shape { connections: shape.connections / addresses.len(), ..shape };
     let running: Vec<_> = addresses
         .iter()
-        .map(|address| load::closed_loop(*address, shape.sources, share, template.clone(), ended.clone()))
+        .map(|address| load::closed_loop(*address, share, template.clone(), ended.clone()))
         .map(tokio::spawn)
         .collect();
     until(2 * seconds, "the measured time", async || began.elapsed() >= seconds).await;

@@ -1,5 +1,6 @@
 //! Sends signed webhooks of 1.5 KB, to the relay or to another server that accepts them.
 
+use crate::ingest::Shape;
 use crate::relay::ADMIN;
 use hooks_testkit::sign;
 use std::net::SocketAddr;
@@ -87,8 +88,7 @@ impl Connection {
 /// Returns the number of accepted requests.
 pub async fn closed_loop(
     address: SocketAddr,
-    sources: usize,
-    connections: usize,
+    Shape { connections, sources, duplicates, .. }: Shape,
     template: Option<Arc<str>>,
     stop: Arc<AtomicBool>,
 ) -> u64 {
@@ -97,11 +97,13 @@ pub async fn closed_loop(
         let (stop, template) = (stop.clone(), template.clone());
         tasks.spawn(async move {
             let mut link = Connection::open(address).await;
-            let mut accepted = 0;
+            let (mut accepted, mut bytes) = (0, Vec::new());
             while !stop.load(Ordering::Relaxed) {
                 let source = format!("s{}", (connection + accepted as usize * connections) % sources);
-                let request = template.as_deref().map_or_else(|| request(&source).1, filled);
-                link.send(&request).await;
+                if accepted == 0 || !rand::random_ratio(duplicates, 100) {
+                    bytes = template.as_deref().map_or_else(|| request(&source).1, filled);
+                }
+                link.send(&bytes).await;
                 accepted += 1;
             }
             accepted
