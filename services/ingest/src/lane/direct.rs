@@ -63,7 +63,7 @@ impl Direct {
         if rows.iter().any(|row| row.get::<_, Option<i64>>("before").is_none()) {
             self.overtaken_at = Some(Instant::now());
         }
-        // Without any row, the batch has a duplicate or the day has ended. Only the latter is worth a new plan.
+        // Without any row, the day may have ended. Nothing else is worth a new plan.
         if !rows.is_empty() || prepared.days == days(session, back).await? {
             self.prepared.insert(back, prepared);
         }
@@ -117,8 +117,9 @@ fn numbered(rows: &[Row], jobs: usize) -> Result<Vec<Option<Stored>>, Error> {
     let mut stored = vec![None; jobs];
     for row in rows {
         let Some(before) = row.try_get::<_, Option<i64>>("before")? else { continue };
+        let is_new = row.try_get("is_new")?;
         for (sequence, place) in (before + 1..).zip(row.try_get::<_, Vec<i32>>("places")?) {
-            stored[place as usize - 1] = Some(Stored { sequence, is_new: true });
+            stored[place as usize - 1] = Some(Stored { sequence, is_new });
         }
     }
     Ok(stored)

@@ -85,7 +85,7 @@ pub fn append_once(days: &[Day]) -> String {
     let search = |day: &Day| {
         let partition = day.partition();
         format!(
-            "select * from (select source, dedupe_key, event_id, received_at from {partition} \
+            "select * from (select source, sequence, dedupe_key, event_id, received_at from {partition} \
              where substr(dedupe_key, 1, 7) = substr(i.dedupe_key, 1, 7) offset 0) as {partition}"
         )
     };

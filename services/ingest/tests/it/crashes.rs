@@ -1,6 +1,6 @@
 //! Acknowledged events survive when ingest or the database is killed.
 
-use crate::stage::{FEEDS, PATIENCE, SOURCES};
+use crate::stage::{FEEDS, PATIENCE, SOURCES, Stage, plain};
 use hooks_testkit::config::ConfigFile;
 use hooks_testkit::db::TestDb;
 use hooks_testkit::load::{Load, assert_accounts_agree, assert_gapless};
@@ -113,4 +113,23 @@ async fn acknowledged_events_survive_kills_cut_commits_and_a_failover_together()
         where step <> 1";
     let gaps: Vec<i64> = db.query(gaps, &[]).await.iter().map(|row| row.get(0)).collect();
     assert_eq!(gaps, FEEDS.map(|_| 1_000_000), "the only gap of each source is that of the failover");
+}
+
+/// After a restart, the primary shows events that the standby may not have. Their duplicates must wait for it.
+#[tokio::test]
+async fn duplicate_is_not_acknowledged_without_the_synchronous_standby() {
+    let primary = Cluster::start(Options::default()).await;
+    let db = TestDb::on(&primary).await;
+    let url = db.url_for("ingest");
+    let stage = Stage::on(db, &url, SOURCES).await;
+    stage.store("a").await;
+    stage.db.execute("alter system set synchronous_standby_names = '*'", &[]).await;
+    stage.db.execute("select pg_reload_conf()", &[]).await;
+    let waits = "select from pg_stat_activity where application_name = 'hooks-ingest lane' and wait_event = 'SyncRep'";
+    // The setting takes effect a little later.
+    let is_rejected = async || stage.post("plain", &plain("a", b"{}"), b"{}").await.status != 200;
+    tokio::select! {
+        () = until(PATIENCE, "the lane to wait", async || !stage.db.query(waits, &[]).await.is_empty()) => {}
+        () = until(PATIENCE, "no more acknowledgements", is_rejected) => panic!("the lane did not wait"),
+    }
 }

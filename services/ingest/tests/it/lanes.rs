@@ -56,6 +56,28 @@ async fn shared_batch_answers_each_event_with_its_own_number() {
 }
 
 #[tokio::test]
+async fn one_statement_stores_the_new_events_of_a_batch_with_duplicates() {
+    for cut in [None, Some(Cut::Before), Some(Cut::AfterAnswer)] {
+        let (stage, proxy) = behind_a_proxy(1).await;
+        let to_plain = async |id| stage.post("plain", &plain(id, b"{}"), b"{}").await;
+        let requests = async {
+            let bursts = proxy.count(At::sql_with("find_repeats("));
+            let trip = cut.map(|cut| proxy.cut_when(At::commit(), cut));
+            let answers = join(join_all(["a", "0", "b", "busy"].map(to_plain)), to_hub(&stage, "0")).await;
+            assert_eq!((bursts.fired(), trip.map(|trip| trip.fired())), (0, cut.map(|_| 1)));
+            answers
+        };
+        let (of_plain, of_hub) = in_one_batch(&stage, &proxy, 9, requests).await;
+        let [a, first, b, second] = [0, 1, 2, 3].map(|n| (of_plain[n].status, sequence(&of_plain[n])));
+        assert_eq!([first, second, a.min(b), a.max(b)], [(200, 1), (200, 2), (202, 3), (202, 4)], "{cut:?}");
+        assert_eq!((sequence(&of_hub), stage.count("hub").await, stage.count("plain").await), (1, 1, 4));
+        let matching = "select from source_heads h join events e using (source)
+            where e.sequence = h.last_sequence and e.received_at = h.last_received_at";
+        assert_eq!(stage.db.query(matching, &[]).await.len(), 2, "duplicates do not move a head");
+    }
+}
+
+#[tokio::test]
 async fn slow_batch_does_not_hold_up_other_sources() {
     let (stage, proxy) = behind_a_proxy(2).await;
     let gate = Gate::closed();
