@@ -103,6 +103,7 @@ async fn relay_replays_events_to_listeners_and_subscriptions() {
     assert_eq!(all.stdout.lines().count(), 2, "{all:?}");
     let range = desk.run(&["replay", "demo/2..9", "--listeners", "--json"]).await.expect_success();
     assert_eq!(range.stdout.lines().count(), 1, "{range:?}");
+    desk.wait_for("a", "delivered", 2, 2).await;
     // The former names.
     let old = ["events", "replay", "demo", "1", "--to-listeners", "--to-push", "a"];
     desk.run(&old).await.expect_success();

@@ -350,7 +350,9 @@ async fn existing_database_is_used_and_left_running() {
 async fn missing_programs_are_listed_with_the_build_command() {
     let (project, elsewhere) = (Project::new(), tempfile::tempdir().expect("a folder"));
     let alone: PathBuf = elsewhere.path().join("hooksctl");
-    std::fs::copy(binary("hooksctl"), &alone).expect("copy hooksctl");
+    // If this process wrote the file, another test's child could inherit it, and starting it would fail.
+    let copied = std::process::Command::new("cp").arg(binary("hooksctl")).arg(&alone).status();
+    assert!(copied.expect("run cp").success());
     let output = tokio::process::Command::new(alone).arg("dev").current_dir(project.0.path()).output().await;
     let output = output.expect("run it");
     let said = String::from_utf8_lossy(&output.stderr).into_owned();

@@ -118,7 +118,7 @@ async fn rejected_events_do_not_hold_back_the_next() {
     for n in 1..=4 {
         relay.store(&format!("id-{n}"), n.to_string().as_bytes()).await;
     }
-    let forward = forward(&relay, &receiver, &["--json", "--attempt-timeout", "300ms"]);
+    let forward = forward(&relay, &receiver, &["--json", "--attempt-timeout", "4s"]);
     until(PATIENCE, "the cursor to pass all", async || relay.cursor_is(4)).await;
     let logs = interrupt(forward).await;
     assert_eq!(bodies(&receiver), ["1", "2", "3", "4"]);

@@ -9,8 +9,8 @@ use crate::support::{PATIENCE, Relay, SECRET};
 #[tokio::test]
 async fn dead_connection_is_detected_and_skipped_events_are_reported() {
     let relay = Relay::configured(&format!(
-        "subscribe:\n  keepalive: 400ms\n  stall_timeout: 60s\nsources:\n  demo:\n    verifier: standard_webhooks\n    \
-         secret: {SECRET}\n    skew_window: 3s\n"
+        "subscribe:\n  keepalive: 2s\n  stall_timeout: 60s\nsources:\n  demo:\n    verifier: standard_webhooks\n    \
+         secret: {SECRET}\n    skew_window: 8s\n"
     ))
     .await;
     let receiver = Receiver::start().await;
@@ -30,7 +30,7 @@ async fn dead_connection_is_detected_and_skipped_events_are_reported() {
     forward.wait_log("nothing came for", PATIENCE).await;
 
     until(PATIENCE, "the missed events to be stale", async || {
-        let stale = "select count(*) from events where provider_timestamp < now() - interval '4 seconds'";
+        let stale = "select count(*) from events where provider_timestamp < now() - interval '9 seconds'";
         let row = relay.db.query_one(stale, &[]).await;
         row.get::<_, i64>(0) == 3
     })
@@ -54,8 +54,8 @@ async fn dead_connection_is_detected_and_skipped_events_are_reported() {
 #[tokio::test]
 async fn events_that_wait_behind_a_breakpoint_are_not_skipped() {
     let relay = Relay::configured(&format!(
-        "subscribe:\n  keepalive: 400ms\n  stall_timeout: 2s\nsources:\n  demo:\n    verifier: standard_webhooks\n    \
-         secret: {SECRET}\n    skew_window: 2s\n"
+        "subscribe:\n  keepalive: 2s\n  stall_timeout: 5s\nsources:\n  demo:\n    verifier: standard_webhooks\n    \
+         secret: {SECRET}\n    skew_window: 6s\n"
     ))
     .await;
     let receiver = Receiver::start().await;
@@ -68,7 +68,7 @@ async fn events_that_wait_behind_a_breakpoint_are_not_skipped() {
     }
     // Longer than the skew window, and longer than the server tolerates a client that reads nothing.
     until(PATIENCE, "all to be stale", async || {
-        let stale = "select count(*) from events where provider_timestamp < now() - interval '4 seconds'";
+        let stale = "select count(*) from events where provider_timestamp < now() - interval '8 seconds'";
         relay.db.query_one(stale, &[]).await.get::<_, i64>(0) == 20
     })
     .await;

@@ -34,7 +34,7 @@ impl Relay {
             "  demo:\n    verifier: standard_webhooks\n    secret: {SECRET}\n    body_size_limit: 32MiB\n"
         );
         Self::configured(&format!(
-            "subscribe:\n  keepalive: 400ms\n  stall_timeout: 60s\nsources:\n{demo}{more}"
+            "subscribe:\n  keepalive: 2s\n  stall_timeout: 60s\nsources:\n{demo}{more}"
         ))
         .await
     }

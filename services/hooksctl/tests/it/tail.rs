@@ -62,9 +62,10 @@ async fn several_sources_are_followed_at_the_same_time() {
         assert!(tail.stderr.contains("last event: demo/1\nlast event: stripe/1"), "{}", tail.stderr);
     }
     // Live events, whichever source they are from.
+    let began = std::time::SystemTime::now();
     let tail = relay.ctl(&["tail", "demo", "stripe", "--since", "latest"]).start();
     hooks_testkit::until(PATIENCE, "both to be followed", async || {
-        let row = relay.db.query_one("select count(*) from listeners", &[]).await;
+        let row = relay.db.query_one("select count(*) from listeners where since >= $1", &[&began]).await;
         row.get::<_, i64>(0) == 2
     })
     .await;

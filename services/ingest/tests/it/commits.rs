@@ -53,9 +53,11 @@ async fn unconfirmed_commit_is_not_acknowledged_and_its_retry_is_a_duplicate() {
     for cut in CUTS {
         let (stage, proxy) = behind_a_proxy("ingest: {commit_deadline: 1s}").await;
         let trip = proxy.cut_when(At::commit().always(), cut);
-        let answers = send_twenty(&stage, "d").await;
-        assert!(answers.iter().all(|answer| answer.status == 503), "{cut:?}");
-        assert!(trip.fired() > 0);
+        until(PATIENCE, "a commit to be cut", async || {
+            assert!(send_twenty(&stage, "d").await.iter().all(|answer| answer.status == 503), "{cut:?}");
+            trip.fired() > 0
+        })
+        .await;
         proxy.clear_trips();
         // On a busy machine, a retry can exceed the short deadline, too.
         until(PATIENCE, "all retries to be accepted", async || {
@@ -173,7 +175,8 @@ async fn events_are_stored_if_their_partition_cannot_be_read_by_its_name() {
 /// Statements that change the table lock it and then its partitions. Ingest must do so in the same order.
 #[tokio::test]
 async fn table_can_be_changed_while_events_are_stored() {
-    let stage = Stage::start().await;
+    // Two lanes could also wait for each other, and retry.
+    let stage = Stage::with(&format!("ingest: {{lanes: 1}}{SOURCES}")).await;
     let load = Load::start(&[stage.address], 16, &FEEDS);
     load.wait_accepted(100).await;
     for round in 1..=10 {

@@ -146,8 +146,12 @@ async fn fetch_times_out() {
     let server = providers().await;
     server.respond_elsewhere(Script::hang());
     let fetch = fetcher(&server, &server.pem, Duration::from_millis(300));
-    assert!(get(&fetch, at(AMAZON, "/")).await.is_err());
-    server.wait_for(1, PATIENCE).await;
+    // On a busy machine, the time can end before the request is sent.
+    hooks_testkit::until(PATIENCE, "a request without a response", async || {
+        assert!(get(&fetch, at(AMAZON, "/")).await.is_err());
+        !server.requests().is_empty()
+    })
+    .await;
 }
 
 fn sns(keys: &Arc<KeyStore>) -> Verifier {

@@ -145,9 +145,18 @@ async fn shared_batch_whose_commit_is_cut_is_stored_once() {
 #[tokio::test]
 async fn connected_lane_takes_over_from_one_that_cannot_reconnect() {
     let (stage, proxy) = behind_a_proxy(2).await;
+    // Use both lanes, so that both are connected.
+    let gate = Gate::closed();
+    let held = proxy.hold_when(At::commit(), gate.clone());
+    join(to_hub(&stage, "1"), async {
+        held.wait(PATIENCE).await;
+        stage.store("beside").await;
+        gate.open();
+    })
+    .await;
     stage.db.execute(&format!("alter database {} connection limit 0", stage.db.name()), &[]).await;
     let trip = proxy.cut_when(At::commit(), Cut::AfterAnswer);
-    assert_eq!((stage.store("1").await, stage.store("2").await, trip.fired()), (2, 3, 1));
+    assert_eq!((stage.store("1").await, stage.store("2").await, trip.fired()), (3, 4, 1));
 }
 
 /// Functions in front of PostgreSQL's own move the database's clock.

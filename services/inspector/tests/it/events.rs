@@ -227,15 +227,14 @@ async fn new_events_appear_in_the_live_stream() {
     connection.send(&get).await.expect("sent");
     let head = connection.recv_head(Duration::from_secs(10)).await.expect("a head");
     assert_eq!(head.header("content-type"), Some("text/event-stream"));
+    let mut next = async || {
+        let chunk = tokio::time::timeout(Duration::from_secs(20), connection.recv_chunk()).await;
+        String::from_utf8(chunk.expect("in time").expect("a chunk")).expect("text")
+    };
+    assert_eq!(next().await, ": live\nid: alpha:1\nretry: 1000\n\n");
     desk.store("beta", "1 minute", &[one]).await;
     desk.store("alpha", "1 minute", &[Stored { kind: Some("second"), ..one }]).await;
-    let mut chunks = Vec::new();
-    for _ in 0..2 {
-        let chunk = tokio::time::timeout(Duration::from_secs(20), connection.recv_chunk()).await;
-        chunks.push(String::from_utf8(chunk.expect("in time").expect("a chunk")).expect("text"));
-    }
-    assert_eq!(chunks[0], ": live\nid: alpha:1\nretry: 1000\n\n");
-    let received = &chunks[1];
+    let received = next().await;
     assert!(received.starts_with("event: received\nid: alpha:2\ndata: {\"source\":\"alpha\""), "{received}");
     assert!(received.contains("\"event_type\":\"second\""), "{received}");
 }

@@ -135,7 +135,8 @@ async fn sequences_continue_after_all_events_are_deleted() {
 #[tokio::test]
 async fn partitions_are_created_for_a_log_that_is_ahead_of_the_clock() {
     let db = TestDb::create().await;
-    db.execute("update source_heads set last_received_at = now() + interval '1 day 1 minute'", &[]).await;
+    run(&open(&db).await).await;
+    db.execute("update source_heads set last_received_at = now() + interval '1 day'", &[]).await;
     let report = run(&open(&db).await).await;
     assert_eq!(report.partitions_made.len(), 1, "{report:?}");
     db.execute("update source_heads set last_received_at = now() + interval '3000 days'", &[]).await;

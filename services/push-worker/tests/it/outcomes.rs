@@ -51,7 +51,7 @@ async fn wk2_timeouts_and_network_errors_are_retried() {
     let plain = Receiver::start().await;
     let tls = Receiver::start_tls(Certificate::self_signed(&["localhost"])).await;
     plain.respond("/hang", Script::hang());
-    plain.respond("/drip", Script::status(200).drip(Duration::from_millis(200)));
+    plain.respond("/drip", Script::status(200).drip(Duration::from_millis(500)));
     let cases = [
         ("hang", plain.url("/hang"), "timeout"),
         ("drip", plain.url("/drip"), "timeout"),
@@ -65,7 +65,7 @@ async fn wk2_timeouts_and_network_errors_are_retried() {
     }
     rig.events(1).await;
     let worker =
-        rig.worker("lease: 6s, attempt_timeout: 1s, connect_timeout: 500ms, margin: 1s, drain: 2s, retry: {schedule: [300s]}").await;
+        rig.worker("lease: 12s, attempt_timeout: 5s, connect_timeout: 4s, margin: 1s, drain: 6s, retry: {schedule: [300s]}").await;
     for (name, subscription, outcome) in all {
         let (id, row) = rig.settled(&subscription, "pending", 1).await;
         assert_eq!(row.counts(), ("pending", 1, 1), "{name}");

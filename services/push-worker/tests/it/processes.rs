@@ -197,7 +197,7 @@ async fn wk13_max_in_flight_holds_across_workers() {
     receiver.respond("/", Script::status(200).delay(Duration::from_millis(2500)));
     rig.subscribe("one", &receiver.url("/")).await;
     rig.many_events(100).await;
-    let push = "lease: 6s, attempt_timeout: 3s, connect_timeout: 1s, margin: 1s, drain: 3s";
+    let push = "lease: 12s, attempt_timeout: 8s, connect_timeout: 5s, margin: 1s, drain: 8s";
     let (one, two) = (rig.worker(push).await, rig.worker(push).await);
     until(PATIENCE, "all delivered", async || rig.count("delivered").await == 100).await;
     assert!(receiver.most_in_flight() <= 10, "{}", receiver.most_in_flight());

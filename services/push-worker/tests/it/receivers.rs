@@ -105,13 +105,15 @@ async fn rate_limit_holds_across_workers() {
     rig.subscribe_with(new).await;
     rig.many_events(100).await;
     let (one, two) = (rig.session().await, rig.session().await);
-    let set = "update subscription_cursors set rate_left = 0, rate_at = clock_timestamp() - interval '600 milliseconds'";
-    rig.db.execute(set, &[]).await;
-    let first = claim_up_to(&one, 50).await.len() + claim_up_to(&two, 50).await.len();
-    assert!((2..=4).contains(&first), "0.6 s at 4 per second, plus the duration of the test: {first}");
-    rig.db.execute("update subscription_cursors set rate_at = rate_at - interval '1 hour'", &[]).await;
-    let burst = claim_up_to(&one, 50).await.len() + claim_up_to(&two, 50).await.len();
-    assert!((4..=5).contains(&burst), "a burst is at most the limit of one second: {burst}");
+    // A burst is at most the limit of one second.
+    for (idle, saved) in [(0.6, 2.4_f64), (3600.0, 4.0)] {
+        let began = std::time::Instant::now();
+        let set = "update subscription_cursors set rate_left = 0, rate_at = clock_timestamp() - make_interval(secs => $1)";
+        rig.db.execute(set, &[&idle]).await;
+        let claimed = claim_up_to(&one, 50).await.len() + claim_up_to(&two, 50).await.len();
+        let allowed = saved.floor()..=saved + 4.0 * began.elapsed().as_secs_f64();
+        assert!(allowed.contains(&(claimed as f64)), "after {idle} s: {claimed}, not in {allowed:?}");
+    }
 }
 
 #[tokio::test]

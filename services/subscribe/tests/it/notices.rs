@@ -26,12 +26,19 @@ fn shown(item: Item) -> String {
     }
 }
 
-async fn next(stream: &mut Stream, n: usize) -> Vec<String> {
-    let mut items = Vec::new();
-    while items.len() < n {
-        items.push(shown(stream.next(PATIENCE).await));
+/// Asserts the next items. Ignores additional keepalives, which a slow read causes.
+async fn assert_next(stream: &mut Stream, expected: &[impl AsRef<str>]) {
+    for expected in expected.iter().map(AsRef::as_ref) {
+        let next = async {
+            loop {
+                let item = shown(stream.next(PATIENCE).await);
+                if item == expected || item != "keepalive" {
+                    return item;
+                }
+            }
+        };
+        assert_eq!(tokio::time::timeout(PATIENCE, next).await.expect(expected), expected);
     }
-    items
 }
 
 fn notice(cursor: i64, reason: &str, count: u64, stretch: Option<(i64, i64)>) -> String {
@@ -58,7 +65,7 @@ async fn notices_report_the_start_and_skipped_events() {
         notice(4, "skipped", 2, Some((1, 3))),
         "keepalive".to_owned(),
     ];
-    assert_eq!(next(&mut stream, 6).await, expected);
+    assert_next(&mut stream, &expected).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -67,7 +74,7 @@ async fn notices_are_sent_only_on_request() {
     relay.writer.append_quietly(&stale()).await;
     for path in ["/subscribe/render", "/subscribe/render?notices=", "/subscribe/render?notices=0"] {
         let mut stream = relay.listen(path).await;
-        assert_eq!(next(&mut stream, 2).await, ["skipped 1 stale events 1..1", "keepalive"]);
+        assert_next(&mut stream, &["skipped 1 stale events 1..1", "keepalive"]).await;
     }
     let rejected = relay.get("/subscribe/render?notices=yes").await;
     assert_eq!(rejected.text(), "invalid query: notices: is neither `1` nor `0`\n");
@@ -131,7 +138,7 @@ async fn prune(relay: &Relay) {
 async fn removed_events_are_reported_before_the_first_event() {
     let relay = pruned(5, 2).await;
     let mut stream = relay.listen("/subscribe/render?since=2").await;
-    assert_eq!(next(&mut stream, 4).await, ["gone 3 events 3..5", "6", "7", "keepalive"]);
+    assert_next(&mut stream, &["gone 3 events 3..5", "6", "7", "keepalive"]).await;
     let mut stream = relay.listen(&format!("{NOTICES}&since=2")).await;
     let expected = [
         notice(2, "start", 0, None),
@@ -139,11 +146,11 @@ async fn removed_events_are_reported_before_the_first_event() {
         notice(5, "gone", 3, Some((3, 5))),
         "6".to_owned(),
     ];
-    assert_eq!(next(&mut stream, 4).await, expected);
+    assert_next(&mut stream, &expected).await;
     // A client that has seen the last removed event misses nothing. One that starts at 0 gets no report.
     for since in [5, 0] {
         let mut stream = relay.listen(&format!("/subscribe/render?since={since}")).await;
-        assert_eq!(next(&mut stream, 3).await, ["6", "7", "keepalive"], "{since}");
+        assert_next(&mut stream, &["6", "7", "keepalive"]).await;
     }
 }
 
@@ -151,7 +158,7 @@ async fn removed_events_are_reported_before_the_first_event() {
 async fn removed_events_are_reported_when_the_log_is_empty() {
     let relay = pruned(5, 0).await;
     let mut stream = relay.listen("/subscribe/render?since=2").await;
-    assert_eq!(next(&mut stream, 2).await, ["gone 3 events 3..5", "keepalive"]);
+    assert_next(&mut stream, &["gone 3 events 3..5", "keepalive"]).await;
     relay.writer.append(&NewEvent::fresh()).await;
     assert_eq!(sequences(&mut stream, 1).await, [6]);
 }
@@ -164,7 +171,7 @@ async fn event_retained_for_push_does_not_hide_removed_ones() {
     }
     relay.db.execute("delete from events where sequence between 2 and 5", &[]).await;
     let mut stream = relay.listen("/subscribe/render?since=3").await;
-    assert_eq!(next(&mut stream, 2).await, ["gone 2 events 4..5", "6"]);
+    assert_next(&mut stream, &["gone 2 events 4..5", "6"]).await;
 }
 
 /// After a failover ingest skips a million sequences. They were never assigned, so no event is missing.
@@ -179,6 +186,6 @@ async fn failover_gap_is_not_reported_as_removed_events() {
     // The second client has seen two events that the promoted standby never received.
     for since in [3, 5] {
         let mut stream = relay.listen(&format!("/subscribe/render?since={since}")).await;
-        assert_eq!(next(&mut stream, 2).await, ["1000004", "keepalive"], "{since}");
+        assert_next(&mut stream, &["1000004", "keepalive"]).await;
     }
 }

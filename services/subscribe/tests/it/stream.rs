@@ -67,18 +67,21 @@ async fn busy_stream_gets_keepalives() {
     let mut stream = relay.listen("/subscribe/render").await;
     assert_eq!(stream.head().header("x-hooks-keepalive"), Some("0.3"));
     let mut order = Vec::new();
-    while order.iter().filter(|item| matches!(item, Item::Comment(_))).count() < 3 {
+    let is_comment = |item: &&Item| matches!(item, Item::Comment(_));
+    while order.iter().skip_while(is_comment).filter(is_comment).count() < 3 {
+        assert!(started.elapsed() < PATIENCE, "no three keepalives after a message: {order:?}");
         // Append before each read, so that the stream is never idle.
         relay.writer.append(&NewEvent::fresh()).await;
         order.push(stream.next(PATIENCE).await);
     }
     assert!(started.elapsed() >= Duration::from_millis(900), "{order:?}");
-    assert!(order.iter().any(|item| matches!(item, Item::Message(_))), "{order:?}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn comments_come_after_the_messages_of_the_first_drain() {
-    let relay = Relay::start().await;
+    // Longer than a slow read, which would cause a keepalive too.
+    let settings = "subscribe: {keepalive: 5s, stall_timeout: 60s}\n";
+    let relay = Setup { settings, ..Setup::default() }.start().await;
     let stale = NewEvent::signed(Some(now() - time::Duration::hours(1)));
     for event in [&stale, &NewEvent::fresh(), &stale, &NewEvent::fresh(), &stale] {
         relay.writer.append_quietly(event).await;
