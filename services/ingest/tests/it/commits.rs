@@ -140,7 +140,7 @@ async fn one_statement_stores_an_ordinary_batch() {
     store("b", 200, 2, (1, 2)).await;
     stage.db.execute("update source_heads set last_sequence = 9 where source = 'hub'", &[]).await;
     store("c", 200, 10, (1, 3)).await;
-    // A duplicate does not.
+    // A duplicate needs no burst.
     store("a", 200, 1, (1, 4)).await;
     store("d", 200, 11, (1, 5)).await;
 }

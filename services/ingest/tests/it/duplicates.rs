@@ -106,6 +106,15 @@ async fn signed_time_distinguishes_events_without_an_id() {
 /// the top level, else a day.
 #[tokio::test]
 async fn dedupe_window_ends_at_its_configured_time() {
+    assert_windows(false).await;
+}
+
+#[tokio::test]
+async fn burst_has_the_same_dedupe_windows() {
+    assert_windows(true).await;
+}
+
+async fn assert_windows(with_bursts: bool) {
     let stage = Stage::with(&format!(
         "dedupe_window: 2h{SOURCES}
   short: {{verifier: github, secret: s3cret-of-the-tests, dedupe_window: 90s}}
@@ -122,14 +131,16 @@ async fn dedupe_window_ends_at_its_configured_time() {
         ("body", "59 minutes 30 seconds", "35 seconds"),
     ] {
         let headers = [hub("d", b"x"), bare(b"x")].concat();
-        let first = stage.post(source, &headers, b"x").await;
-        assert_eq!(sequence(&first), 1, "{source}");
-        age(&stage, source, just_inside).await;
-        let inside = stage.post(source, &headers, b"x").await;
-        assert_eq!(sequence(&inside), 1, "{source} after {just_inside}");
-        age(&stage, source, to_just_outside).await;
-        let outside = stage.post(source, &headers, b"x").await;
-        assert_eq!(sequence(&outside), 2, "{source} after {just_inside} and {to_just_outside}");
+        for (older, expected) in [("0", 1), (just_inside, 1), (to_just_outside, 2), ("0", 2)] {
+            age(&stage, source, older).await;
+            // Without its day, the source's next batch takes a burst.
+            stage.db.execute("delete from event_days where $1", &[&with_bursts]).await;
+            assert_eq!(
+                sequence(&stage.post(source, &headers, b"x").await),
+                expected,
+                "{source}, {older} later"
+            );
+        }
     }
 }
 
