@@ -15,10 +15,10 @@ pub struct Stored {
     pub is_new: bool,
 }
 
-/// Stores a batch and returns one entry per job, in order. `None` means that append returned no row for the job, which
-/// must not be acknowledged. Every statement must succeed: PostgreSQL also answers the COMMIT of a failed transaction
+/// Stores a batch and returns one entry per job, in order. `None` means that append returned no row for some job, so
+/// none may be acknowledged. Every statement must succeed: PostgreSQL also answers the COMMIT of a failed transaction
 /// with success, after rolling it back.
-pub async fn burst(session: &Session, jobs: &[Job]) -> Result<Vec<Option<Stored>>, Error> {
+pub async fn burst(session: &Session, jobs: &[Job]) -> Result<Option<Vec<Stored>>, Error> {
     let lock = session.statement(store::LOCK_HEADS).await?;
     let append = session.statement(store::APPEND).await?;
     let columns = Columns::of(jobs);
@@ -38,7 +38,7 @@ pub async fn burst(session: &Session, jobs: &[Job]) -> Result<Vec<Option<Stored>
     assign(&rows, jobs.len())
 }
 
-fn assign(rows: &[Row], jobs: usize) -> Result<Vec<Option<Stored>>, Error> {
+fn assign(rows: &[Row], jobs: usize) -> Result<Option<Vec<Stored>>, Error> {
     let mut stored = vec![None; jobs];
     for row in rows {
         let place: i64 = row.try_get("place")?;
@@ -47,5 +47,5 @@ fn assign(rows: &[Row], jobs: usize) -> Result<Vec<Option<Stored>>, Error> {
             *slot = Some(entry);
         }
     }
-    Ok(stored)
+    Ok(stored.into_iter().collect())
 }

@@ -20,7 +20,7 @@ const BURST_TIMEOUT: Duration = Duration::from_secs(6);
 const REPAIR_TIMEOUT: Duration = Duration::from_secs(3);
 /// Minimum time for a batch, even if the deadline of its oldest event is closer.
 const MIN_BATCH_TIME: Duration = Duration::from_millis(200);
-/// How many times to repair the cause of an empty answer before giving up on a batch.
+/// How many times to repair the cause of an empty answer before returning a batch to the queue.
 const MAX_REPAIRS: usize = 4;
 
 pub struct Committer {
@@ -126,7 +126,7 @@ impl Committer {
     /// Sends the same batch, with the same keys, until the result is certain. A query for the rows could miss them
     /// while the commit of a lost connection is still being flushed. Sending again waits for that commit on the heads'
     /// locks, and then finds the rows.
-    async fn commit(&mut self, batch: &[Job], deadline: Instant) -> Result<Vec<Option<Stored>>, Failed> {
+    async fn commit(&mut self, batch: &[Job], deadline: Instant) -> Result<Vec<Stored>, Failed> {
         let mut repairs = 0;
         let mut last = String::from("the database cannot be reached");
         loop {
@@ -135,14 +135,16 @@ impl Committer {
             }
             let session = self.connected(deadline).await?;
             match self.try_once(&session, batch, deadline).await {
-                Ok(stored) if stored.iter().all(Option::is_some) => return Ok(stored),
-                Ok(stored) => {
+                Ok(Some(stored)) => return Ok(stored),
+                Ok(None) => {
+                    last = "append did not store the batch".to_owned();
                     repairs += 1;
                     match timeout(REPAIR_TIMEOUT, self.repair(&session)).await {
-                        Ok(Ok(())) if repairs <= MAX_REPAIRS => {
-                            last = "append did not store the batch".to_owned()
+                        Ok(Ok(())) if repairs <= MAX_REPAIRS => {}
+                        Ok(Ok(())) => {
+                            self.back_off(deadline).await;
+                            return Err(Failed::Retry(last));
                         }
-                        Ok(Ok(())) => return Ok(stored),
                         Ok(Err(error)) => {
                             last = error.to_string();
                             self.back_off(deadline).await;
@@ -164,7 +166,7 @@ impl Committer {
         session: &Arc<Session>,
         batch: &[Job],
         deadline: Instant,
-    ) -> Result<Vec<Option<Stored>>, Failed> {
+    ) -> Result<Option<Vec<Stored>>, Failed> {
         let started = Instant::now();
         let limit =
             BURST_TIMEOUT.min(deadline.saturating_duration_since(started)).max(Duration::from_millis(100));
@@ -211,9 +213,9 @@ impl Committer {
         })
     }
 
-    async fn send(&mut self, session: &Arc<Session>, batch: &[Job]) -> Result<Vec<Option<Stored>>, Error> {
+    async fn send(&mut self, session: &Arc<Session>, batch: &[Job]) -> Result<Option<Vec<Stored>>, Error> {
         match self.direct.store(session, batch).await {
-            Ok(Some(stored)) => Ok(stored),
+            Ok(Some(stored)) => Ok(Some(stored)),
             Ok(None) => burst(session, batch).await,
             // For example, a partition is gone, or may not be read.
             Err(error) if failure_of(&error) == Failure::Other => {
@@ -268,20 +270,17 @@ impl Committer {
         Ok(session)
     }
 
-    fn answer(&mut self, batch: Vec<Job>, stored: &[Option<Stored>]) {
+    fn answer(&mut self, batch: Vec<Job>, stored: &[Stored]) {
         self.metrics.batches.inc();
         self.metrics.batch_rows.observe(batch.len() as f64);
         let mut fresh: BTreeSet<Arc<str>> = BTreeSet::new();
-        for (job, entry) in batch.into_iter().zip(stored) {
-            let outcome = match entry {
-                Some(Stored { sequence, is_new: true }) => {
-                    fresh.insert(job.event.source.clone());
-                    StoreOutcome::Stored { sequence: *sequence }
-                }
-                Some(Stored { sequence, .. }) => StoreOutcome::Duplicate { sequence: *sequence },
-                None => StoreOutcome::Unavailable { reason: "append did not store the event".to_owned() },
-            };
-            job.finish(outcome);
+        for (job, &Stored { sequence, is_new }) in batch.into_iter().zip(stored) {
+            if is_new {
+                fresh.insert(job.event.source.clone());
+                job.finish(StoreOutcome::Stored { sequence });
+            } else {
+                job.finish(StoreOutcome::Duplicate { sequence });
+            }
         }
         if !fresh.is_empty() {
             self.notifier.sources(fresh.iter().map(AsRef::as_ref));

@@ -40,7 +40,7 @@ impl Direct {
         &mut self,
         session: &Arc<Session>,
         jobs: &[Job],
-    ) -> Result<Option<Vec<Option<Stored>>>, Error> {
+    ) -> Result<Option<Vec<Stored>>, Error> {
         if !std::ptr::eq(self.session.as_ptr(), Arc::as_ptr(session)) {
             *self = Self { session: Arc::downgrade(session), ..Self::default() };
         }
@@ -67,8 +67,7 @@ impl Direct {
         if !rows.is_empty() || prepared.days == days(session, back).await? {
             self.prepared.insert(back, prepared);
         }
-        let stored = numbered(&rows, jobs.len())?;
-        Ok(stored.iter().all(Option::is_some).then_some(stored))
+        numbered(&rows, jobs.len())
     }
 }
 
@@ -112,8 +111,8 @@ fn has_duplicates(jobs: &[Job]) -> bool {
     !jobs.iter().all(|Job { event, .. }| seen.insert((&event.source, &event.dedupe_key)))
 }
 
-/// The sequence number of each event, if its source was stored.
-fn numbered(rows: &[Row], jobs: usize) -> Result<Vec<Option<Stored>>, Error> {
+/// The sequence number of each event, if all sources were stored.
+fn numbered(rows: &[Row], jobs: usize) -> Result<Option<Vec<Stored>>, Error> {
     let mut stored = vec![None; jobs];
     for row in rows {
         let Some(before) = row.try_get::<_, Option<i64>>("before")? else { continue };
@@ -122,5 +121,5 @@ fn numbered(rows: &[Row], jobs: usize) -> Result<Vec<Option<Stored>>, Error> {
             stored[place as usize - 1] = Some(Stored { sequence, is_new });
         }
     }
-    Ok(stored)
+    Ok(stored.into_iter().collect())
 }

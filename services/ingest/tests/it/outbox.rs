@@ -329,11 +329,28 @@ async fn event_does_not_overtake_an_earlier_one_that_missed_its_deadline() {
     let sql = "select hooks.publish('shop', 'a', to_jsonb(n)) from unnest(array[1, 0, 2]) n;
         update hooks.outbox set source = 'plain' where body = '0'";
     client.batch_execute(sql).await.expect("three events");
-    stage.service.wait_log("gave up on events", PATIENCE).await;
+    stage.service.wait_log("cannot move an event", PATIENCE).await;
+    // The first event releases its memory when it expires.
+    stage.wait_for_body_bytes(0).await;
     relay.batch_execute("commit").await.expect("unlock");
     drop(client);
     wait_stored(&stage, 2).await;
     assert_eq!(bodies(&stage).await, ["1", "2"]);
+}
+
+#[tokio::test]
+async fn second_batch_does_not_overtake_one_that_append_did_not_store() {
+    let (stage, app) = start().await;
+    let sabotage = "update log_state set timeline = 'another';
+        create sequence calls;
+        grant usage on calls to public;
+        alter function raise_heads rename to raise_heads_now;
+        create function raise_heads(force bool default false) returns bool security definer
+            return case when nextval('calls') > 5 then raise_heads_now() else false end";
+    stage.db.client().await.batch_execute(sabotage).await.expect("five repairs without effect");
+    app.execute("select hooks.publish('shop', 'a', to_jsonb(n)) from generate_series(1, 300) n", &[]).await;
+    wait_stored(&stage, 300).await;
+    assert_eq!(bodies(&stage).await, (1..=300).map(|n| n.to_string()).collect::<Vec<_>>());
 }
 
 #[tokio::test]
