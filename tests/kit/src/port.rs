@@ -1,7 +1,8 @@
 //! TCP ports that stay reserved for a test while nothing listens on them.
 
+use socket2::{Domain, Socket, Type};
 use std::collections::BTreeSet;
-use std::net::{Ipv4Addr, TcpListener};
+use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::{Mutex, PoisonError};
 
 /// Below every system's range of ephemeral ports, so that no outgoing connection of another test can take the port
@@ -16,10 +17,36 @@ pub fn free() -> u16 {
     let mut given = GIVEN.lock().unwrap_or_else(PoisonError::into_inner);
     for _ in 0..200 {
         let port = rand::random_range(RANGE);
-        if !given.contains(&port) && TcpListener::bind((Ipv4Addr::LOCALHOST, port)).is_ok() {
+        if !given.contains(&port) && probe(port).is_ok() {
             given.insert(port);
             return port;
         }
     }
     panic!("no free port on 127.0.0.1 between {} and {} in 200 tries", RANGE.start, RANGE.end)
+}
+
+/// Binds without listening. A process that another test is starting keeps a copy of the socket for a moment, and a
+/// copy that listens would block the port.
+fn probe(port: u16) -> std::io::Result<()> {
+    let socket = Socket::new(Domain::IPV4, Type::STREAM, None)?;
+    socket.set_reuse_address(true)?;
+    socket.bind(&SocketAddr::from((Ipv4Addr::LOCALHOST, port)).into())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn port_can_be_used_at_once_while_another_thread_starts_processes() {
+        let starting = std::thread::spawn(|| {
+            for _ in 0..200 {
+                std::process::Command::new("true").status().expect("run true");
+            }
+        });
+        for _ in 0..5_000 {
+            std::net::TcpListener::bind((Ipv4Addr::LOCALHOST, free())).expect("a free port");
+        }
+        starting.join().expect("all processes");
+    }
 }

@@ -257,5 +257,6 @@ async fn accept(address: SocketAddr, shared: Arc<Shared>) {
 
 /// Binds the proxy's port, for the first time or again. [`port::free`] reserves it for the proxy.
 async fn bind(address: SocketAddr) -> TcpListener {
-    TcpListener::bind(address).await.unwrap_or_else(|error| panic!("the proxy's own port {address}: {error}"))
+    // A process that another test is starting may still have a copy of the previous listener.
+    crate::until(Duration::from_secs(5), "the proxy's own port", || TcpListener::bind(address)).await
 }
