@@ -3,6 +3,7 @@
 use hooks_testkit::port;
 use hooks_testkit::process::run;
 use hooks_testkit::receiver::Receiver;
+use hooks_testkit::until;
 use serde_json::json;
 
 use crate::operators::{ADMIN, KEYS, Operators, yaml};
@@ -11,21 +12,25 @@ use crate::support::{PATIENCE, assert_says};
 /// The receiver is down, the user finds out why nothing arrives, the receiver starts, and the event arrives.
 #[tokio::test]
 async fn receiver_gets_its_events_after_an_outage() {
-    let desk = Operators::start("  retry: {schedule: [1h]}\n").await;
+    let desk =
+        Operators::start("  retry: {initial: 500ms, factor: 1, max_attempts: 100, cap: 500ms}\n").await;
     let address = format!("127.0.0.1:{}", port::free());
     let secret = desk.add("shop", &format!("http://{address}/hook"), &[]).await;
     assert!(secret.starts_with("whsec_"), "{secret}");
     desk.relay.store("one", b"{\"n\":1}").await;
     let id = desk.wait_for("shop", "pending", 1, 1).await.remove(0);
-    let why = desk.why(&id).await;
+    // Wait for the pause between two attempts.
+    let waiting = async || {
+        let why = desk.why(&id).await;
+        if why.contains("Next attempt in") { Ok(why) } else { Err(why) }
+    };
+    let why = until(PATIENCE, "the next attempt to be awaited", waiting).await;
     let refused = format!("Connection refused by {address}.");
-    for part in [&id, "demo/1 → shop", "Retrying", "Next attempt in", &refused, "hooksctl deliveries retry"]
-    {
+    for part in [&id, "demo/1 → shop", "Retrying", &refused, "hooksctl deliveries retry"] {
         assert!(why.contains(part), "no {part:?} in: {why}");
     }
     assert!(!why.contains('\u{1b}'), "{why:?}");
     let receiver = Receiver::start_on(address.parse().expect("an address")).await;
-    desk.relay.db.execute("update deliveries set next_attempt_at = now()", &[]).await;
     let arrived = receiver.wait_for(1, PATIENCE).await;
     assert_eq!(arrived[0].body, b"{\"n\":1}");
     desk.wait_for("shop", "delivered", 1, 2).await;

@@ -175,8 +175,7 @@ async fn events_are_stored_if_their_partition_cannot_be_read_by_its_name() {
 /// Statements that change the table lock it and then its partitions. Ingest must do so in the same order.
 #[tokio::test]
 async fn table_can_be_changed_while_events_are_stored() {
-    // Two lanes could also wait for each other, and retry.
-    let stage = Stage::with(&format!("ingest: {{lanes: 1}}{SOURCES}")).await;
+    let stage = Stage::start().await;
     let load = Load::start(&[stage.address], 16, &FEEDS);
     load.wait_accepted(100).await;
     for round in 1..=10 {

@@ -1,6 +1,6 @@
 //! If the database hangs, is down or is read-only, ingest answers 503 in time and recovers without a restart.
 
-use crate::stage::{PATIENCE, SOURCES, Stage, plain, post};
+use crate::stage::{PATIENCE, SOURCES, Stage, plain, post, sequence};
 use hooks_testkit::db::TestDb;
 use hooks_testkit::gate::Gate;
 use hooks_testkit::http::{RawResponse, exchange, get};
@@ -40,7 +40,11 @@ async fn assert_unavailable(stage: &Stage, id: &str) {
 
 /// Resends an event until it is accepted, as its provider would. Returns its sequence number.
 async fn resend(stage: &Stage, id: &str) -> i64 {
-    stage.resend(&post("plain", &plain(id, b"{}"), b"{}")).await
+    until(PATIENCE, "the event to be accepted", async || {
+        let answer = send(stage, id).await;
+        if answer.status < 300 { Ok(sequence(&answer)) } else { Err(answer.status) }
+    })
+    .await
 }
 
 async fn wait_not_ready(stage: &Stage, word: &str) {
@@ -59,7 +63,7 @@ async fn frozen_database_causes_503_and_no_duplicates_after_recovery() {
     let db = TestDb::on(&cluster).await;
     let url = db.url_for("ingest");
     let stage = stage_on(db, &url).await;
-    assert_eq!(resend(&stage, "before").await, 1);
+    assert_eq!(stage.store("before").await, 1);
     cluster.freeze();
     assert_unavailable(&stage, "during").await;
     assert_unavailable(&stage, "during, later").await;
@@ -74,7 +78,7 @@ async fn frozen_database_causes_503_and_no_duplicates_after_recovery() {
 #[tokio::test]
 async fn blackholed_connection_causes_503_and_is_replaced() {
     let (stage, proxy) = behind_a_proxy().await;
-    resend(&stage, "before").await;
+    stage.store("before").await;
     proxy.blackhole().await;
     assert_unavailable(&stage, "during").await;
     assert_unavailable(&stage, "during, later").await;
@@ -103,12 +107,9 @@ async fn lane_recovers_from_a_hang_in_any_statement() {
         // Makes append return no rows, so that the lane looks for the cause and repairs it.
         stage.db.execute("update log_state set timeline = 'another'", &[]).await;
         let trip = proxy.hold_when(At::sql_with(statement), Gate::closed());
-        until(PATIENCE, statement, async || {
-            let answer = send(&stage, "d").await;
-            assert!(matches!(answer.status, 202 | 503), "{statement}: {}", answer.status);
-            trip.fired() == 1
-        })
-        .await;
+        let answer = send(&stage, "d").await;
+        assert!(matches!(answer.status, 202 | 503), "{statement}: {}", answer.status);
+        assert_eq!(trip.fired(), 1, "{statement}");
         if holds_locks {
             // The server holds the locks until it notices the dead connection. Cut it to speed that up.
             proxy.cut().await;
@@ -140,7 +141,7 @@ async fn read_only_database_causes_503_without_a_connection_storm() {
     let proxy = Proxy::to_database(&url).await;
     let through = proxy.url(&url);
     let stage = stage_on(db, &through).await;
-    resend(&stage, "before").await;
+    stage.store("before").await;
     let admin = cluster.superuser_client("postgres").await;
     let set = async |value: &str| {
         let alter = format!("alter system set default_transaction_read_only = {value}");

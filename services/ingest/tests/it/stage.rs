@@ -71,14 +71,6 @@ impl Stage {
         sequence(&answer)
     }
 
-    /// Repeats a request after each 503, as its provider would. A busy machine can miss a short `commit_deadline`.
-    pub async fn resend(&self, bytes: &[u8]) -> i64 {
-        let answer = until(PATIENCE, "an answer other than 503", async || {
-            Some(exchange(self.address, bytes).await).filter(|answer| answer.status != 503)
-        });
-        sequence(&answer.await)
-    }
-
     pub async fn count(&self, source: &str) -> i64 {
         self.db.query_one("select count(*) from events where source = $1", &[&source]).await.get(0)
     }

@@ -3,8 +3,7 @@
 use crate::desk::{As, Desk, Stored};
 use hooks_testkit::db::TestDb;
 use hooks_testkit::pg::{Cluster, Options};
-use hooks_testkit::proxy::{At, Cut, Proxy, Trip};
-use hooks_testkit::until;
+use hooks_testkit::proxy::{At, Cut, Proxy};
 use std::time::Duration;
 
 const PATIENCE: Duration = Duration::from_secs(20);
@@ -32,22 +31,15 @@ async fn events_are_searched_on_the_standby_unless_it_lags() {
     // The indexer does not wait for the disk, but this commit does.
     desk.db.execute("select pg_logical_emit_message(true, 'test', '')", &[]).await;
     standby.caught_up_with(&primary, PATIENCE).await;
-    // The primary also answers if the standby is slow for a moment.
-    let search_reaches = async |trip: &Trip| {
-        assert_eq!(found("/api/events?q=body.order=7").await, 2);
-        trip.fired() > 0
-    };
-    until(PATIENCE, "a search on the standby", || search_reaches(&searches)).await;
-    until(PATIENCE, "a body from the standby", async || {
-        assert_eq!(desk.get(As::Token(&admin), "/api/events/alpha/1/body").await.body, one.body);
-        bodies.fired() > 0
-    })
-    .await;
+    assert_eq!(found("/api/events?q=body.order=7").await, 2);
+    assert!(searches.fired() > 0, "the search ran on the primary");
+    assert_eq!(desk.get(As::Token(&admin), "/api/events/alpha/1/body").await.body, one.body);
+    assert_eq!(bodies.fired(), 1, "the body came from the primary");
 
     link.clear_trips();
     let cut = link.cut_when(At::sql_with("e.headers"), Cut::Before);
-    until(PATIENCE, "the primary to answer a search that fails on the standby", || search_reaches(&cut))
-        .await;
+    assert_eq!(found("/api/events?q=body.order=7").await, 2, "the primary answers if the standby fails");
+    assert_eq!(cut.fired(), 1);
 
     let replay = standby.superuser_client("postgres").await;
     replay.batch_execute("select pg_wal_replay_pause()").await.expect("pause the replay");

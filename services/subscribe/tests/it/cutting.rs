@@ -57,17 +57,22 @@ async fn revoked_or_expired_token_cuts_its_streams() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn stalled_reader_is_cut_and_others_continue() {
+async fn stalled_reader_is_cut_and_does_not_slow_others() {
     let relay = Relay::start().await;
     let mut stuck = relay.listen("/subscribe/render").await;
     let mut quick = relay.listen("/subscribe/render").await;
     let event = NewEvent { body: vec![b'x'; 200_000], ..NewEvent::fresh() };
     let began = Instant::now();
+    let mut slowest = Duration::ZERO;
     // Far more than fits into the buffers of the stuck reader: its kernel's, the server's, and one message.
     for expected in 1..=60 {
+        let appended = Instant::now();
         relay.writer.append(&event).await;
         assert_eq!(sequences(&mut quick, 1).await, [expected]);
+        slowest = slowest.max(appended.elapsed());
     }
+    println!("slowest message beside a stuck reader: {slowest:?}");
+    assert!(slowest < Duration::from_secs(2), "{slowest:?}");
     relay.wait_metric("hooks_subscribe_cuts_total{reason=\"stalled\"}", |cuts| cuts == 1.0).await;
     assert!(began.elapsed() >= Duration::from_secs(2));
     assert_eq!(stuck.to_end(PATIENCE).await.1, End::Cut);
@@ -76,15 +81,13 @@ async fn stalled_reader_is_cut_and_others_continue() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn slow_reader_gets_every_event_and_does_not_hold_up_others() {
+async fn slow_reader_gets_every_event() {
     let settings = "subscribe: {keepalive: 300ms, stall_timeout: 60s, ring_bytes: 1MiB}\n";
     let relay = Setup { settings, ..Setup::default() }.start().await;
     let mut slow = relay.listen("/subscribe/render").await;
-    let mut quick = relay.listen("/subscribe/render").await;
     let event = NewEvent { body: vec![b'x'; 100_000], ..NewEvent::fresh() };
-    for expected in 1..=100 {
+    for _ in 0..100 {
         relay.writer.append(&event).await;
-        assert_eq!(sequences(&mut quick, 1).await, [expected]);
     }
     // The ring holds only the last seven events; the others come from the database.
     let all: Vec<i64> = (1..=100).collect();

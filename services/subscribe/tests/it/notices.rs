@@ -1,6 +1,6 @@
 //! Information about the stream itself: comments for all clients, and messages for clients that ask for notices.
 
-use crate::support::{NewEvent, PATIENCE, Relay, listen_with, now, sequences};
+use crate::support::{NewEvent, PATIENCE, Relay, Setup, listen_with, now, sequences};
 use hooks_core::Secret;
 use hooks_core::config::{self, Service};
 use hooks_core::db::Target;
@@ -10,6 +10,11 @@ use hooks_testkit::until;
 use std::path::Path;
 
 const NOTICES: &str = "/subscribe/render?notices=1";
+
+/// The keepalive takes longer than a slow read, so that none comes before the expected items.
+async fn start() -> Relay {
+    Setup { settings: "subscribe: {keepalive: 3s, stall_timeout: 60s}\n", ..Setup::default() }.start().await
+}
 
 fn stale() -> NewEvent {
     NewEvent::signed(Some(now() - time::Duration::hours(1)))
@@ -26,19 +31,12 @@ fn shown(item: Item) -> String {
     }
 }
 
-/// Asserts the next items. Ignores additional keepalives, which a slow read causes.
-async fn assert_next(stream: &mut Stream, expected: &[impl AsRef<str>]) {
-    for expected in expected.iter().map(AsRef::as_ref) {
-        let next = async {
-            loop {
-                let item = shown(stream.next(PATIENCE).await);
-                if item == expected || item != "keepalive" {
-                    return item;
-                }
-            }
-        };
-        assert_eq!(tokio::time::timeout(PATIENCE, next).await.expect(expected), expected);
+async fn next(stream: &mut Stream, n: usize) -> Vec<String> {
+    let mut items = Vec::new();
+    while items.len() < n {
+        items.push(shown(stream.next(PATIENCE).await));
     }
+    items
 }
 
 fn notice(cursor: i64, reason: &str, count: u64, stretch: Option<(i64, i64)>) -> String {
@@ -51,7 +49,7 @@ fn notice(cursor: i64, reason: &str, count: u64, stretch: Option<(i64, i64)>) ->
 
 #[tokio::test(flavor = "multi_thread")]
 async fn notices_report_the_start_and_skipped_events() {
-    let relay = Relay::start().await;
+    let relay = start().await;
     for event in [&stale(), &NewEvent::fresh(), &stale(), &NewEvent::fresh()] {
         relay.writer.append_quietly(event).await;
     }
@@ -65,16 +63,16 @@ async fn notices_report_the_start_and_skipped_events() {
         notice(4, "skipped", 2, Some((1, 3))),
         "keepalive".to_owned(),
     ];
-    assert_next(&mut stream, &expected).await;
+    assert_eq!(next(&mut stream, 6).await, expected);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn notices_are_sent_only_on_request() {
-    let relay = Relay::start().await;
+    let relay = start().await;
     relay.writer.append_quietly(&stale()).await;
     for path in ["/subscribe/render", "/subscribe/render?notices=", "/subscribe/render?notices=0"] {
         let mut stream = relay.listen(path).await;
-        assert_next(&mut stream, &["skipped 1 stale events 1..1", "keepalive"]).await;
+        assert_eq!(next(&mut stream, 2).await, ["skipped 1 stale events 1..1", "keepalive"]);
     }
     let rejected = relay.get("/subscribe/render?notices=yes").await;
     assert_eq!(rejected.text(), "invalid query: notices: is neither `1` nor `0`\n");
@@ -84,7 +82,7 @@ async fn notices_are_sent_only_on_request() {
 /// The client only knows the `id:` lines it received, and repeats its URL when it reconnects.
 #[tokio::test(flavor = "multi_thread")]
 async fn client_cut_before_its_first_event_misses_nothing() {
-    let relay = Relay::start().await;
+    let relay = start().await;
     let path = "/subscribe/render?since=latest&notices=1";
     for (newest, missed) in [(0, [1, 2]), (2, [3, 4])] {
         let mut stream = relay.listen(path).await;
@@ -102,7 +100,7 @@ async fn client_cut_before_its_first_event_misses_nothing() {
 
 /// Stores `old` events dated ten days ago and `new` ones dated now. Then maintenance removes those older than a week.
 async fn pruned(old: i64, new: i64) -> Relay {
-    let relay = Relay::start().await;
+    let relay = start().await;
     let at = now() - time::Duration::days(10);
     // Maintenance can only drop partitions that its own role owns.
     let partition = format!("set role hooks_owner; select create_events_partition('{}')", at.date());
@@ -138,7 +136,7 @@ async fn prune(relay: &Relay) {
 async fn removed_events_are_reported_before_the_first_event() {
     let relay = pruned(5, 2).await;
     let mut stream = relay.listen("/subscribe/render?since=2").await;
-    assert_next(&mut stream, &["gone 3 events 3..5", "6", "7", "keepalive"]).await;
+    assert_eq!(next(&mut stream, 4).await, ["gone 3 events 3..5", "6", "7", "keepalive"]);
     let mut stream = relay.listen(&format!("{NOTICES}&since=2")).await;
     let expected = [
         notice(2, "start", 0, None),
@@ -146,11 +144,11 @@ async fn removed_events_are_reported_before_the_first_event() {
         notice(5, "gone", 3, Some((3, 5))),
         "6".to_owned(),
     ];
-    assert_next(&mut stream, &expected).await;
+    assert_eq!(next(&mut stream, 4).await, expected);
     // A client that has seen the last removed event misses nothing. One that starts at 0 gets no report.
     for since in [5, 0] {
         let mut stream = relay.listen(&format!("/subscribe/render?since={since}")).await;
-        assert_next(&mut stream, &["6", "7", "keepalive"]).await;
+        assert_eq!(next(&mut stream, 3).await, ["6", "7", "keepalive"], "{since}");
     }
 }
 
@@ -158,26 +156,26 @@ async fn removed_events_are_reported_before_the_first_event() {
 async fn removed_events_are_reported_when_the_log_is_empty() {
     let relay = pruned(5, 0).await;
     let mut stream = relay.listen("/subscribe/render?since=2").await;
-    assert_next(&mut stream, &["gone 3 events 3..5", "keepalive"]).await;
+    assert_eq!(next(&mut stream, 2).await, ["gone 3 events 3..5", "keepalive"]);
     relay.writer.append(&NewEvent::fresh()).await;
     assert_eq!(sequences(&mut stream, 1).await, [6]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn event_retained_for_push_does_not_hide_removed_ones() {
-    let relay = Relay::start().await;
+    let relay = start().await;
     for _ in 0..6 {
         relay.writer.append_quietly(&NewEvent::fresh()).await;
     }
     relay.db.execute("delete from events where sequence between 2 and 5", &[]).await;
     let mut stream = relay.listen("/subscribe/render?since=3").await;
-    assert_next(&mut stream, &["gone 2 events 4..5", "6"]).await;
+    assert_eq!(next(&mut stream, 2).await, ["gone 2 events 4..5", "6"]);
 }
 
 /// After a failover ingest skips a million sequences. They were never assigned, so no event is missing.
 #[tokio::test(flavor = "multi_thread")]
 async fn failover_gap_is_not_reported_as_removed_events() {
-    let relay = Relay::start().await;
+    let relay = start().await;
     for _ in 0..3 {
         relay.writer.append_quietly(&NewEvent::fresh()).await;
     }
@@ -186,6 +184,6 @@ async fn failover_gap_is_not_reported_as_removed_events() {
     // The second client has seen two events that the promoted standby never received.
     for since in [3, 5] {
         let mut stream = relay.listen(&format!("/subscribe/render?since={since}")).await;
-        assert_next(&mut stream, &["1000004", "keepalive"]).await;
+        assert_eq!(next(&mut stream, 2).await, ["1000004", "keepalive"], "{since}");
     }
 }

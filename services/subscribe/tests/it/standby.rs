@@ -54,11 +54,8 @@ impl Stage {
         self.relay.wait_metric(IN_USE, |value| value == 1.0).await;
         self.standby.caught_up_with(&self.primary, PATIENCE).await;
         let before = self.pages.fired();
-        until(PATIENCE, "a read from the standby", async || {
-            self.listen_from_start(events).await;
-            self.pages.fired() > before
-        })
-        .await;
+        self.listen_from_start(events).await;
+        assert!(self.pages.fired() > before, "the events came from the primary");
     }
 
     /// Waits until `/readyz` says why the standby is not used. The service stays ready.
