@@ -22,7 +22,8 @@ end
 $$;
 grant select, insert, update, delete on outboxes, unknown_sources to hooks_ingest;
 grant select, insert, delete on handshakes, rejected_requests to hooks_ingest;
-grant select, insert, update on captured_secrets to hooks_ingest;
+grant select, insert, update on source_secrets, captured_secrets, source_rejections to hooks_ingest;
+grant select on renewing_subscriptions to hooks_ingest, hooks_inspector;
 grant select, insert, update on recoveries to hooks_ingest;
 grant select, insert, update, delete on recovery_asks to hooks_ingest;
 grant execute on function open_log_day, raise_heads, record_duplicate, append_system_event, publish_scopes to hooks_ingest;
@@ -35,7 +36,8 @@ grant select, insert, update, delete on listeners to hooks_subscribe;
 grant select on events to hooks_push_worker;
 
 grant select on events, duplicates, listeners, handshakes, replay_requests to hooks_inspector;
-grant select on rejected_requests, captured_secrets to hooks_inspector;
+grant select on rejected_requests to hooks_inspector;
+grant select (source, captured_at, renewable_until) on captured_secrets to hooks_inspector;
 grant select on outboxes to hooks_inspector;
 grant select (source, ran_at, problem) on recoveries to hooks_inspector;
 grant update (renewable_until) on captured_secrets to hooks_inspector;
@@ -50,8 +52,10 @@ grant select, update on subscription_cursors to hooks_push_worker;
 grant select, insert, update on deliveries to hooks_push_worker, hooks_inspector;
 grant select, insert on attempts to hooks_push_worker;
 grant select, update on system_notices to hooks_push_worker;
-grant execute on function disable_subscription to hooks_push_worker;
-grant execute on function append_system_event to hooks_push_worker, hooks_inspector;
+grant select on subscription_definitions, failing_subscriptions to hooks_push_worker;
+grant select, update on subscription_tests to hooks_push_worker;
+grant select, insert on subscription_tests to hooks_inspector;
+grant execute on function disable_subscription, append_system_event, report_incident to hooks_push_worker;
 grant select, insert, update on push_subscriptions, subscription_cursors to hooks_inspector;
 grant select on attempts to hooks_inspector, hooks_subscribe;
 grant select on deliveries, push_subscriptions, subscription_cursors to hooks_subscribe;
@@ -73,7 +77,9 @@ grant select (source, sequence, received_at, event_id, delivery_id, event_type, 
 grant select (source, at, verdict, status, body_bytes) on rejected_requests to hooks_reports;
 grant select (id, name, source, signing, max_in_flight, rate, ordered, on_failure, created_at, deleted_at)
     on push_subscriptions to hooks_reports;
-grant select on subscription_cursors to hooks_reports;
+revoke select on subscription_cursors from hooks_reports;
+grant select (subscription_id, source, cursor, state, state_reason, state_by, state_at, last_served, failing_since, last_failure_at,
+    last_status, recovered_at) on subscription_cursors to hooks_reports;
 grant select (id, subscription_id, source, sequence, received_at, state, attempts, next_attempt_at, replayed, failure,
     created_at, completed_at) on deliveries to hooks_reports;
 grant select (delivery_id, number, started_at, duration_ms, outcome, status, late) on attempts to hooks_reports;

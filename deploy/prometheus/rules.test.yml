@@ -176,6 +176,24 @@ tests:
               summary: Events have been waiting in the outbox shop for 10m 0s
               action: Run hooksctl doctor to see why ingest does not move them.
 
+  - name: one receiver fails for twenty minutes, another for three
+    interval: 1m
+    input_series:
+      - {series: 'hooks_push_failing_seconds{instance="c", subscription="shop"}', values: '0+60x20 stale'}
+      - {series: 'hooks_push_failing_seconds{instance="d", subscription="shop"}', values: '0+60x20 stale'}
+      - {series: 'hooks_push_failing_seconds{instance="c", subscription="crm"}', values: '_x3 0+60x3 stale'}
+    alert_rule_test:
+      - eval_time: 6m
+        alertname: HooksSubscriptionFailing
+        exp_alerts:
+          - exp_labels: {severity: page, subscription: shop}
+            exp_annotations:
+              summary: Every request of the subscription shop has failed for 6m 0s
+              action: Run hooksctl push show 'shop' to see why.
+      - eval_time: 22m
+        alertname: HooksSubscriptionFailing
+        exp_alerts: []
+
   - name: nobody takes what is due, claims are superseded, deliveries are given up
     interval: 1m
     input_series:

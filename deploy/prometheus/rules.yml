@@ -63,6 +63,13 @@ groups:
           summary: "Events have been waiting in the outbox {{ $labels.outbox }} for {{ $value | humanizeDuration }}"
           action: "Run hooksctl doctor to see why ingest does not move them."
 
+      - alert: HooksSubscriptionFailing
+        expr: max by (subscription) (hooks_push_failing_seconds) > 300
+        labels: {severity: page}
+        annotations:
+          summary: "Every request of the subscription {{ $labels.subscription }} has failed for {{ $value | humanizeDuration }}"
+          action: "Run hooksctl push show '{{ $labels.subscription }}' to see why."
+
       - alert: HooksDeliveriesOverdue
         # Nobody has claimed the oldest due delivery: no worker runs, or the workers cannot keep up.
         expr: max(hooks_push_oldest_due_seconds) > 120

@@ -20,6 +20,8 @@ pub struct NewEvent {
     pub delivery_id: Option<String>,
     pub event_type: Option<String>,
     pub provider_timestamp: Option<OffsetDateTime>,
+    /// See [`hooks_verify::Verified::scheme`].
+    pub verified_scheme: Option<i64>,
     pub method: String,
     pub target: Vec<u8>,
     /// Encoded by [`hooks_core::event::encode_headers`].

@@ -4,8 +4,8 @@
 pub mod app;
 mod body;
 pub mod budget;
-mod captured;
 mod connections;
+mod counts;
 mod duplicates;
 mod error;
 mod event;
@@ -27,4 +27,4 @@ mod side_tasks;
 mod sources;
 mod span;
 pub mod store;
-mod unknown;
+mod vault;

@@ -9,7 +9,7 @@ use hooks_core::config::Retention;
 use hooks_core::db::{Pool, StoreError, describe};
 use hooks_core::shutdown::Shutdown;
 use hooks_verify::Locations;
-use serde_json::{Value, json};
+use serde_json::{Map, Value, json};
 use std::time::Duration;
 
 pub const HEADS: &str = "heads";
@@ -47,12 +47,17 @@ pub async fn ensure_heads(pool: &Pool, sources: &CurrentSources) -> Result<(), S
             Retention::For(kept) => Some(kept.as_secs_f64()),
             Retention::Forever => None,
         };
+        let renewable = source.verifier.renewals().into_iter().flatten().filter(|_| source.resign);
+        let renew_after: Map<String, Value> =
+            renewable.map(|scheme| (scheme.id.to_string(), scheme.after.as_secs_f64().into())).collect();
         json!({"name": *source.name, "seconds": seconds, "paused": source.paused,
-            "credentials": credentials, "scheme_headers": scheme_headers})
+            "credentials": credentials, "scheme_headers": scheme_headers, "renew_after": renew_after,
+            "expect_every": source.expect_every.map(|every| every.as_secs_f64())})
     });
     let rules: Value = rules.collect();
     let created = async {
         session.run(store::REMEMBER_SOURCES, &[&rules]).await?;
+        session.run(store::EXPECT_NO_OTHERS, &[&sources.names()]).await?;
         session.run(store::ENSURE_HEADS, &[&sources.names()]).await
     };
     created.await.map(drop).map_err(|error| {

@@ -37,6 +37,14 @@ pub enum Cause {
 }
 
 impl Cause {
+    /// The status of the answer.
+    pub fn status(&self, source: &ReadySource) -> u16 {
+        match self {
+            Self::Verification(refusal) => source.verifier.refuse_status(refusal.reason),
+            Self::Known { status, .. } => *status,
+        }
+    }
+
     pub fn word(&self) -> &'static str {
         match self {
             Self::Verification(refusal) => refusal.reason.word(),
@@ -168,10 +176,7 @@ fn diagnose_truncated(refusal: &Refusal) -> Diagnosis {
 async fn keep(pool: &Pool, rejected: &Rejected, diagnosis: &Diagnosis) -> Result<(), StoreError> {
     let session = pool.get().await?;
     let request = &rejected.request;
-    let status = match &rejected.cause {
-        Cause::Verification(refusal) => rejected.source.verifier.refuse_status(refusal.reason),
-        Cause::Known { status, .. } => *status,
-    };
+    let status = rejected.cause.status(&rejected.source);
     let length = i64::try_from(rejected.body_bytes).unwrap_or(i64::MAX);
     let body = &request.body[..request.body.len().min(MAX_STORED_BYTES)];
     session

@@ -131,7 +131,7 @@ impl Ingest {
         let id = request_id(request, &self.clock);
         let mut response = result.unwrap_or_else(|answer| {
             let Some(source) = self.sources.get(name) else {
-                let shown = self.side_tasks.unknown.count(name);
+                let shown = self.side_tasks.counts.unknown(name);
                 log::warn!(reason = answer.word(), request_id = id.as_str(); "request for unknown source {shown:?}");
                 return self.refuse("", &answer);
             };
@@ -288,6 +288,7 @@ impl Ingest {
             delivery_id: verified.delivery_id,
             event_type: verified.event_type,
             provider_timestamp: verified.timestamp,
+            verified_scheme: verified.scheme,
             method: incoming.method,
             target: captured.target,
             headers: encode_headers(&captured.headers),

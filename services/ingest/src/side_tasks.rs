@@ -3,7 +3,7 @@
 //! - before answering a handshake, store the secret that the provider sent
 //! - after the answer, record handshakes, rejected requests and duplicates
 
-use crate::captured::{self, Capture, Vault};
+use crate::counts::Counts;
 use crate::duplicates::Duplicates;
 use crate::error::IngestError;
 use crate::fetch::HttpFetch;
@@ -12,7 +12,7 @@ use crate::head::CapturedHead;
 use crate::rejected::{Cause, Recorder, Rejected};
 use crate::seams::Seams;
 use crate::sources::{CurrentSources, ReadySource, SourceReloader};
-use crate::unknown::UnknownSources;
+use crate::vault::{self, Capture, Vault};
 use hooks_core::Config;
 use hooks_core::db::Pool;
 use hooks_core::sealed::Keyring;
@@ -32,7 +32,7 @@ pub struct SideTasks {
     handshakes: HandshakeLog,
     recorder: Recorder,
     pub duplicates: Duplicates,
-    pub unknown: UnknownSources,
+    pub counts: Counts,
 }
 
 impl SideTasks {
@@ -57,11 +57,11 @@ impl SideTasks {
             vault: vault.clone(),
             handshakes: HandshakeLog::start(pool.clone(), fetch),
             duplicates: Duplicates::start(pool.clone()),
-            unknown: UnknownSources::start(pool.clone(), stopping.clone()),
+            counts: Counts::start(pool.clone(), stopping.clone()),
             recorder: Recorder::start(pool, sources.clone(), seams.clock.clone(), stopping.clone()),
             reloader: reloader.clone(),
         };
-        tokio::spawn(captured::watch(vault, reloader, stopping.clone()));
+        tokio::spawn(vault::watch(vault, reloader, stopping.clone()));
         Ok(side_tasks)
     }
 
@@ -130,6 +130,7 @@ impl SideTasks {
         body_bytes: usize,
         now: OffsetDateTime,
     ) {
+        self.counts.rejected(&source.name, cause.status(source), cause.word());
         if !self.recorder.wants(source, cause.word(), now) {
             return;
         }

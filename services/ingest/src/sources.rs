@@ -6,6 +6,7 @@ use hooks_core::{Config, ExposeSecret as _, Secret};
 use hooks_verify::{Ack, KeyStore, Settings, Verifier};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError, RwLock};
+use std::time::Duration;
 use time::OffsetDateTime;
 
 /// A source that is ready to receive requests.
@@ -23,6 +24,9 @@ pub struct ReadySource {
     pub methods: Vec<String>,
     pub retention: Retention,
     pub paused: bool,
+    pub resign: bool,
+    pub expect_every: Option<Duration>,
+    pub envelope: bool,
     pub recover: Option<Recover>,
     pub dedupe_window: DedupeWindow,
 }
@@ -173,6 +177,9 @@ impl ReadySource {
             methods: source.methods.clone(),
             retention: source.retention,
             paused: source.paused,
+            resign: source.resign,
+            expect_every: source.expect_every,
+            envelope: source.envelope,
             recover: source.recover.clone(),
             dedupe_window: source.dedupe_window,
         }
@@ -218,6 +225,10 @@ impl SourceReloader {
         let (sources, _) = Sources::compile_with(config, &extras)?;
         current.replace(sources);
         Ok(Self { current, inputs: Mutex::new((config.clone(), extras)) })
+    }
+
+    pub fn sources(&self) -> Arc<Sources> {
+        self.current.all()
     }
 
     /// Keys fetched from providers. They survive a reload.

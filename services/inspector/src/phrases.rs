@@ -42,6 +42,30 @@ pub fn not_responding(failures: i32, wait: time::Duration) -> String {
     format!("Not responding ({} in a row). Next try in {wait}.", counted(failures, "failure"))
 }
 
+/// An HTTP status with its name, such as `503 Service Unavailable`.
+pub fn status_text(status: i32) -> String {
+    let known = u16::try_from(status).ok().and_then(|code| actix_web::http::StatusCode::from_u16(code).ok());
+    match known.and_then(|code| code.canonical_reason()) {
+        Some(reason) => format!("{status} {reason}"),
+        None => status.to_string(),
+    }
+}
+
+/// What became of the provider's signature in an attempt (`attempts.signature`).
+pub fn signature(stored: &str) -> &'static str {
+    match stored {
+        "renewed" => "The provider's signature was renewed.",
+        "secret_missing" => {
+            "The provider's signature was not renewed, because ingest had not handed over the secret. Check that ingest runs \
+             with this source and with HOOKS_SECRET_KEYS."
+        }
+        _ => {
+            "The provider's signature was not renewed, because the push-worker cannot decrypt the secret. Give it the same \
+             HOOKS_SECRET_KEYS as ingest."
+        }
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

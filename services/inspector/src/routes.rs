@@ -282,8 +282,11 @@ fn push() -> Vec<Route> {
             .may_take::<push::Rotation>()
             .gives::<push::SubscriptionWithSecret>(200),
         route!(Post "/api/push-subscriptions/{id}/test" Admin push::test)
-            .about("testPushSubscription", "Send a test event; the `Location` header links to its delivery")
+            .about("testPushSubscription", "Send one test request; the `Location` header links to its result")
             .status(204),
+        route!(Get "/api/push-subscriptions/{id}/tests/{test}" Admin push::show_test)
+            .about("getPushTest", "Show the result of a test")
+            .gives::<push::TestResult>(200),
         route!(Get "/api/deliveries" Reader deliveries::list)
             .about("listDeliveries", "List deliveries, newest first")
             .query(deliveries::QUERY)
@@ -291,7 +294,7 @@ fn push() -> Vec<Route> {
         route!(Post "/api/deliveries/retry" Admin deliveries::bulk_retry)
             .about(
                 "retryDeliveries",
-                "Retry failed deliveries that match a filter; `dry_run` only counts them",
+                "Retry failed and waiting deliveries that match a filter; `dry_run` only counts them",
             )
             .takes::<deliveries::BulkRetry>()
             .gives::<deliveries::BulkPlan>(200),

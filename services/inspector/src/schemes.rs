@@ -5,13 +5,21 @@ use hooks_core::Config;
 use hooks_core::Secret;
 use hooks_core::config::Source;
 use hooks_core::event::Header;
-use hooks_verify::{Locations, Settings, Signer, Verifier, is_sensitive_header, preset};
+use hooks_verify::{Locations, NotRenewable, Settings, Verifier, is_sensitive_header, preset};
 use std::collections::BTreeMap;
 use std::sync::{PoisonError, RwLock};
 use std::time::{Duration, Instant};
 
 /// A placeholder that is valid hex, Base64 and text, so that every scheme compiles. It never verifies anything.
 const NO_SECRET: &str = "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef";
+
+/// With public keys for the schemes that need one: the base points of Ed25519, in hex and in Base64, and of P-256.
+const PLACEHOLDERS: [&str; 4] = [
+    NO_SECRET,
+    "5866666666666666666666666666666666666666666666666666666666666666",
+    "WGZmZmZmZmZmZmZmZmZmZmZmZmZmZmZmZmZmZmZmZmY=",
+    "MFkwEwYHKoZIzj0CAQYIKoZIzj0DAQcDQgAEaxfR8uEsQkf4vOblY6RA8ncDfYEt6zOg9KE5RdiYwpZP40Li/hp/m47n60p8D54WK84zV2sxXs7LtkBoN79R9Q==",
+];
 
 pub const MASK: &str = "••••••••";
 
@@ -25,8 +33,8 @@ pub struct Scheme {
     pub body_protected: bool,
     pub time_protected: bool,
     pub handshakes: Vec<&'static str>,
-    /// The preset whose scheme can sign pushes anew. Set if the provider signs the time, so that late events need it.
-    pub resigned_as: Option<String>,
+    /// Why late events cannot get a new signature, if the provider signs a time.
+    pub not_renewable: Option<NotRenewable>,
     locations: Locations,
 }
 
@@ -141,17 +149,19 @@ fn decoded(name: &str) -> String {
 fn scheme(source: &Source, config: &Config) -> Scheme {
     let verifier = source.verifier.as_str().unwrap_or("custom").to_owned();
     let mut settings = Settings::read(&source.verification(config));
-    settings.secrets = vec![Secret::from(NO_SECRET)];
     settings.verify_token = Some(Secret::from(NO_SECRET));
     let credentials = Scheme { locations: Locations::of(&source.verifier), ..Scheme::default() };
-    let Ok(compiled) = Verifier::compile(&settings) else { return Scheme { verifier, ..credentials } };
+    let with =
+        |secret: &str| Verifier::compile(&Settings { secrets: vec![secret.into()], ..settings.clone() });
+    let Some(compiled) = PLACEHOLDERS.into_iter().find_map(|secret| with(secret).ok()) else {
+        return Scheme { verifier, ..credentials };
+    };
     let compiled = compiled.verifier;
     let summary = compiled.summary();
     let verifier = compiled.preset().map_or(verifier, str::to_owned);
     let time_protected = summary.iter().all(|one| one.time_protected);
-    let can_sign = || Signer::new(&verifier.as_str().into(), &Secret::from(NO_SECRET)).is_ok();
     Scheme {
-        resigned_as: (time_protected && can_sign()).then(|| verifier.clone()),
+        not_renewable: compiled.renewals().into_iter().find_map(Result::err),
         verifier,
         what: summary.iter().map(|one| one.what.clone()).collect(),
         body_protected: summary.iter().all(|one| one.body_protected),

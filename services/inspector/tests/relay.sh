@@ -1,5 +1,5 @@
 # Sourced by the scripts in the folders next to this file, which test against a real relay.
-# Starts the five programs with two sources in a temporary folder, and stops them when the script ends.
+# Starts the five programs with two sources, and those in MORE_SOURCES, in a temporary folder, and stops them when the script ends.
 # Uses the binaries in HOOKS_BIN, else in the workspace's target/debug.
 # Sets: folder, inspector and subscribe (URLs), token (an administrator's), listener (a listener's token).
 
@@ -46,10 +46,11 @@ start_relay() {
     [ -x "$bin/$name" ] || { echo "$bin/$name is missing: cargo build" >&2; exit 1; }
   done
   folder=$(mktemp -d)
-  cat > "$folder/hooks.yaml" <<'YAML'
+  cat > "$folder/hooks.yaml" <<YAML
 sources:
   orders: {verifier: github, secret: secret-of-orders}
   billing: {verifier: github, secret: secret-of-billing}
+${MORE_SOURCES:-}
 push:
   allow_destinations: [loopback]
 YAML

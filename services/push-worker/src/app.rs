@@ -9,12 +9,13 @@ use crate::metrics::Metrics;
 use crate::seams::Seams;
 use crate::slot::Slots;
 use crate::worker::{CLAIMS, Worker};
-use crate::{follow_up, record, store};
+use crate::{follow_up, incidents, record, store, testing};
 use actix_web::dev::{Server, ServerHandle};
 use actix_web::web;
 use hooks_core::admin::{self, Readiness};
 use hooks_core::config::{Config, Service};
-use hooks_core::db::{self, ListenState, Pool, SessionOptions, Target};
+use hooks_core::db::{self, Hint, ListenState, Pool, SessionOptions, Target};
+use hooks_core::dev::is_development;
 use hooks_core::sealed::Keyring;
 use hooks_core::service::{self, Addresses, Refused, Skeleton};
 use hooks_push::FieldFault;
@@ -112,6 +113,10 @@ pub async fn build(
         large_bodies: Arc::new(Semaphore::new(LARGE_BODIES_KIB)),
         wake: Arc::new(Notify::new()),
         new_events: Arc::new(Notify::new()),
+        new_tests: Arc::new(Notify::new()),
+        new_incidents: Notify::new(),
+        public_url: config.public_url.clone(),
+        records_errors: is_development(&|name| std::env::var(name).ok()),
         locations: config.sources.values().map(|s| (s.name.clone(), Locations::of(&s.verifier))).collect(),
         paused_sources: config.sources.values().filter(|s| s.paused).map(|s| s.name.clone()).collect(),
         seams,
@@ -119,7 +124,8 @@ pub async fn build(
     let listen_state = start_listening(&config, &context)?;
     let tasks = TaskTracker::new();
     let filtering = Filtering::new(context.clone(), listen_state.clone());
-    let worker = Worker::new(context.clone(), listen_state, reports, follow_ups.clone(), tasks.clone());
+    let worker =
+        Worker::new(context.clone(), listen_state.clone(), reports, follow_ups.clone(), tasks.clone());
     let push = Push {
         worker: tokio::spawn(worker.run()),
         recorder: tokio::spawn(record::run(context.clone(), reported, follow_ups)),
@@ -130,6 +136,8 @@ pub async fn build(
     };
     skeleton.tasks.extend([
         filtering.start(),
+        tokio::spawn(testing::run(context.clone(), listen_state)),
+        tokio::spawn(incidents::run(context.clone())),
         watch_claims(context.clone(), readiness.clone()),
         // Maintenance can be aborted at any point, because the next round finishes its work.
         hooks_maintenance::spawn(
@@ -162,13 +170,17 @@ fn check_declared(config: &Config) -> Result<(), Refused> {
 fn start_listening(config: &Config, context: &Arc<Context>) -> Result<ListenState, Refused> {
     let Some(target) = Target::for_listening(config)? else { return Ok(ListenState::default()) };
     let (mut hints, state) = db::listen(target, "hooks-push-worker-listen");
-    let (wake, new_events) = (context.wake.clone(), context.new_events.clone());
+    let (wake, new_events, new_tests) =
+        (context.wake.clone(), context.new_events.clone(), context.new_tests.clone());
     let shutdown = context.shutdown.clone();
     tokio::spawn(async move {
         loop {
             tokio::select! {
                 hint = hints.recv() => match hint {
-                    Some(_) => {
+                    Some(hint) => {
+                        if matches!(hint, Hint::Push) {
+                            new_tests.notify_one();
+                        }
                         wake.notify_one();
                         new_events.notify_one();
                     }
@@ -215,6 +227,9 @@ async fn update_claim_status(pool: &Pool, ours: i32, metrics: &Metrics, readines
         metrics.open_deliveries.set(depth.open);
         metrics.due_deliveries.set(depth.due);
         metrics.oldest_due_seconds.set(depth.oldest);
+    }
+    if let Ok(failing) = store::failing_longest(&session).await {
+        metrics.set_failing(failing);
     }
     true
 }

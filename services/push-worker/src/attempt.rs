@@ -3,14 +3,15 @@
 use crate::backoff;
 use crate::connect::SendError;
 use crate::context::Context;
+use crate::definition::Definition;
 use crate::job::{Finished, Job, Report};
 use crate::outcome::{self, Outcome};
-use crate::outgoing::{self, Label, Outgoing};
+use crate::outgoing::{self, Label};
+use crate::renewal::{Signature, WaitForSecrets};
 use crate::sender::Response;
 use crate::span;
 use crate::store::{self, Row};
 use futures_util::FutureExt;
-use hooks_core::Invalid;
 use hooks_core::event::Event;
 use hooks_push::destination::Unusable;
 use std::net::SocketAddr;
@@ -18,13 +19,20 @@ use std::panic::AssertUnwindSafe;
 use std::time::{Duration, Instant};
 use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::timeout_at;
+use url::Url;
 
 /// The subscription is confirmed again before sending if its last confirmation is older than this.
 const FRESH: Duration = Duration::from_millis(500);
 
-/// A request that is ready to be sent to checked addresses.
-struct Addressed {
-    outgoing: Outgoing,
+/// The most that is stored of a response, in bytes. The schema has the same limit.
+const RESPONSE_LIMIT: usize = 1024;
+/// How long a delivery holds its claim before it looks for the provider's secret again.
+const SECRETS_INTERVAL: Duration = Duration::from_millis(500);
+
+/// A URL with its checked addresses, and the end of the attempt's time.
+#[derive(Debug)]
+pub struct Destination {
+    url: Url,
     addresses: Vec<SocketAddr>,
     deadline: tokio::time::Instant,
 }
@@ -40,20 +48,31 @@ enum Halt {
 }
 
 /// How an attempt ended.
-struct Ended {
+#[derive(Debug)]
+pub struct Ended {
     /// Whether this counts as an attempt (L9).
     sent: bool,
-    outcome: Outcome,
-    status: Option<u16>,
-    error: Option<String>,
+    pub outcome: Outcome,
+    pub status: Option<u16>,
+    pub error: Option<String>,
     retry_after: Option<Duration>,
-    response: Vec<u8>,
+    /// The beginning of the body.
+    pub response: Vec<u8>,
+    signature: Option<Signature>,
 }
 
 impl Ended {
     fn without_response(outcome: Outcome, error: impl AsRef<str>) -> Self {
         let error = Some(outcome::storable(error.as_ref()));
-        Self { sent: true, outcome, status: None, error, retry_after: None, response: Vec::new() }
+        Self {
+            sent: true,
+            outcome,
+            status: None,
+            error,
+            retry_after: None,
+            response: Vec::new(),
+            signature: None,
+        }
     }
 
     /// The relay did not try to reach the receiver.
@@ -65,7 +84,7 @@ impl Ended {
 /// Runs one attempt. A failure, even a panic, affects no other delivery (L9).
 pub async fn deliver(context: &Context, job: Job) -> Report {
     let began = Instant::now();
-    let ended = match AssertUnwindSafe(attempt(context, &job)).catch_unwind().await {
+    let mut ended = match AssertUnwindSafe(attempt(context, &job)).catch_unwind().await {
         Ok(Ok(ended)) => ended,
         Ok(Err(Halt::Ended(ended))) => ended,
         Ok(Err(Halt::GiveBack)) => return Report::Unsent(job.claim, job.slot),
@@ -79,6 +98,10 @@ pub async fn deliver(context: &Context, job: Job) -> Report {
     if ended.sent {
         span::attempted(&context.seams.spans, &job, ended.outcome, ended.status, ended_at, now - began);
     }
+    ended.response.truncate(match job.definition.settings.record_response {
+        0 if context.records_errors && ended.outcome != Outcome::Succeeded => RESPONSE_LIMIT,
+        bytes => bytes.max(0) as usize,
+    });
     let row = Row {
         delivery: job.claim.id.clone(),
         subscription: job.claim.subscription.clone(),
@@ -91,6 +114,7 @@ pub async fn deliver(context: &Context, job: Job) -> Report {
         error: ended.error,
         url: job.definition.shown_url.clone(),
         response: (!ended.response.is_empty()).then_some(ended.response),
+        signature: ended.signature,
         verdict,
     };
     Report::Finished(Box::new(Finished {
@@ -98,12 +122,13 @@ pub async fn deliver(context: &Context, job: Job) -> Report {
         ended: now,
         claim: job.claim,
         definition: job.definition,
+        was_healthy: job.was_healthy,
         slot: job.slot,
     }))
 }
 
 async fn attempt(context: &Context, job: &Job) -> Result<Ended, Halt> {
-    let ready = tokio::select! {
+    let (event, destination, signature) = tokio::select! {
         biased;
         ready = prepare(context, job) => ready?,
         // Nothing has been sent yet.
@@ -112,21 +137,80 @@ async fn attempt(context: &Context, job: &Job) -> Result<Ended, Halt> {
     if context.shutdown.is_stopping() {
         return Err(Halt::GiveBack);
     }
-    let sender = &context.seams.sender;
-    let sent = sender.send(ready.outgoing, ready.addresses, ready.deadline, &context.cut).await;
-    Ok(match sent {
-        Ok(response) => responded(context, job, &response),
+    let claim = &job.claim;
+    let label = Label::Attempt {
+        delivery: &claim.id,
+        number: claim.attempts.saturating_add(1),
+        replay: claim.replayed,
+    };
+    Ok(Ended { signature, ..send(context, &job.definition, destination, &event, label).await })
+}
+
+/// Loads the body, checks the claim, resolves the destination, and renews the provider's signature. That comes last, because
+/// some signatures are valid for only a few seconds.
+async fn prepare(context: &Context, job: &Job) -> Result<(Event, Destination, Option<Signature>), Halt> {
+    let mut event = whole_event(context, job).await?;
+    still_ours(context, job).await?;
+    let destination = resolve(context, &job.definition).await.map_err(Halt::Ended)?;
+    let Some(renewal) = &job.definition.renewal else { return Ok((event, destination, None)) };
+    match renewal.renew(&mut event, job.fetched.verified_scheme, context.seams.clock.now()) {
+        Ok(signature) => Ok((event, destination, signature)),
+        Err(WaitForSecrets) => {
+            tokio::time::sleep(SECRETS_INTERVAL).await;
+            Err(Halt::GiveBack)
+        }
+    }
+}
+
+/// Checks the URL of a subscription and finds its addresses. The attempt's time begins here.
+pub async fn resolve(context: &Context, definition: &Definition) -> Result<Destination, Ended> {
+    let deadline = tokio::time::Instant::now() + context.settings.attempt_timeout;
+    let url = context
+        .policy
+        .check_url(&definition.settings.url)
+        .map_err(|error| refused(Unusable::Refused(error)))?;
+    let late = |_| Ended::without_response(Outcome::Timeout, "the host name was not resolved in time");
+    let resolved =
+        timeout_at(deadline, context.policy.resolve(&url, &context.seams.resolver)).await.map_err(late)?;
+    Ok(Destination { addresses: resolved.map_err(refused)?, url, deadline })
+}
+
+fn refused(error: Unusable) -> Ended {
+    use hooks_push::destination::Refused;
+    let text = error.to_string();
+    match error {
+        Unusable::Refused(Refused::Unreadable(_)) => Ended::unsent(Outcome::Unsendable, text),
+        Unusable::Refused(_) => Ended::unsent(Outcome::Blocked, text),
+        Unusable::Unresolved { .. } => Ended::without_response(Outcome::NetworkError, text),
+    }
+}
+
+/// Builds the request and sends it.
+pub async fn send(
+    context: &Context,
+    definition: &Definition,
+    Destination { url, addresses, deadline }: Destination,
+    event: &Event,
+    label: Label<'_>,
+) -> Ended {
+    let build =
+        |shape| outgoing::build(&url, &definition.settings, shape, event, label, context.seams.clock.now());
+    let outgoing = match definition.shape.as_ref().map_err(Clone::clone).and_then(build) {
+        Ok(outgoing) => outgoing,
+        Err(error) => return Ended::unsent(Outcome::Unsendable, error.0),
+    };
+    match context.seams.sender.send(outgoing, addresses, deadline, &context.cut).await {
+        Ok(response) => responded(context, &response),
         Err(SendError::Timeout(error)) => Ended::without_response(Outcome::Timeout, error),
         Err(SendError::Network(error)) => Ended::without_response(Outcome::NetworkError, error),
         Err(SendError::Unsendable(error)) => Ended::unsent(Outcome::Unsendable, error.0),
-    })
+    }
 }
 
-fn responded(context: &Context, job: &Job, response: &Response) -> Ended {
+fn responded(context: &Context, response: &Response) -> Ended {
     let outcome = Outcome::of_status(response.status);
     let retry_after =
         matches!(response.status, 429 | 503).then_some(response.retry_after.as_deref()).flatten();
-    let stored = response.body.len().min(job.definition.settings.record_response.max(0) as usize);
     Ended {
         outcome,
         sent: true,
@@ -134,49 +218,9 @@ fn responded(context: &Context, job: &Job, response: &Response) -> Ended {
         error: (outcome != Outcome::Succeeded)
             .then(|| format!("the receiver responded with status {}", response.status)),
         retry_after: retry_after.and_then(|value| backoff::retry_after(value, context.seams.clock.now())),
-        response: response.body[..stored].to_vec(),
+        response: response.body[..response.body.len().min(RESPONSE_LIMIT)].to_vec(),
+        signature: None,
     }
-}
-
-/// Loads the body, checks the claim, builds the request, and resolves the destination.
-async fn prepare(context: &Context, job: &Job) -> Result<Addressed, Halt> {
-    let event = whole_event(context, job).await?;
-    still_ours(context, job).await?;
-    let unsendable = |error: Invalid| Halt::Ended(Ended::unsent(Outcome::Unsendable, error.0));
-    let shape = job.definition.shape.as_ref().map_err(|error| unsendable(error.clone()))?;
-    let deadline = tokio::time::Instant::now() + context.settings.attempt_timeout;
-    let url = context
-        .policy
-        .check_url(&job.definition.settings.url)
-        .map_err(|error| refused(Unusable::Refused(error)))?;
-    let label = Label {
-        delivery: &job.claim.id,
-        attempt: job.claim.attempts.saturating_add(1),
-        replay: job.claim.replayed,
-    };
-    let (settings, now) = (&job.definition.settings, context.seams.clock.now());
-    let outgoing = outgoing::build(&url, settings, shape, &event, label, now).map_err(unsendable)?;
-    let resolved = timeout_at(deadline, context.policy.resolve(&url, &context.seams.resolver)).await;
-    let addresses = match resolved {
-        Ok(resolved) => resolved.map_err(refused)?,
-        Err(_) => {
-            return Err(Halt::Ended(Ended::without_response(
-                Outcome::Timeout,
-                "the host name was not resolved in time",
-            )));
-        }
-    };
-    Ok(Addressed { outgoing, addresses, deadline })
-}
-
-fn refused(error: Unusable) -> Halt {
-    use hooks_push::destination::Refused;
-    let text = error.to_string();
-    Halt::Ended(match error {
-        Unusable::Refused(Refused::Unreadable(_)) => Ended::unsent(Outcome::Unsendable, text),
-        Unusable::Refused(_) => Ended::unsent(Outcome::Blocked, text),
-        Unusable::Unresolved { .. } => Ended::without_response(Outcome::NetworkError, text),
-    })
 }
 
 /// Returns the event with its body. Loads large bodies only now, when there is enough memory.

@@ -154,18 +154,20 @@ async fn take(
 ) -> Result<(), tokio_postgres::Error> {
     let mut quotas = quotas_for(request, picked);
     for one in picked {
-        if let Some(column) = &one.stored.unusable {
+        if let Some(column) = &one.definition.stored.unusable {
             store::disable_unusable(session, &one.id, column).await?;
             quotas.remove(&one.id);
         }
     }
     // Each statement gets this many tokens, so it is no more than the subscriptions can take.
-    let wanted =
-        picked.iter().map(|one| (one.stored.settings.max_in_flight as usize).clamp(1, MAX_EACH)).sum();
+    let wanted = picked
+        .iter()
+        .map(|one| (one.definition.stored.settings.max_in_flight as usize).clamp(1, MAX_EACH))
+        .sum();
     let mut left = request.budget.min(wanted);
     let due: Vec<String> = picked
         .iter()
-        .filter(|one| one.has_due && one.stored.unusable.is_none())
+        .filter(|one| one.has_due && one.definition.stored.unusable.is_none())
         .map(|one| one.id.clone())
         .collect();
     if request.may_reclaim && !due.is_empty() {

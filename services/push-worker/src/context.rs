@@ -40,6 +40,14 @@ pub struct Context {
     pub wake: Arc<Notify>,
     /// Wakes the task that applies filters.
     pub new_events: Arc<Notify>,
+    /// Wakes the task that sends tests.
+    pub new_tests: Arc<Notify>,
+    /// Wakes the task that reports incidents.
+    pub new_incidents: Notify,
+    /// For the links in system events.
+    pub public_url: Option<String>,
+    /// Whether to store the beginning of error responses for all subscriptions, as developers expect.
+    pub records_errors: bool,
     /// Those of each configured source. The table `sources` adds earlier ones.
     pub locations: BTreeMap<String, Locations>,
     /// Sources whose events are not sent for now.

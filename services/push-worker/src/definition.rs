@@ -1,8 +1,10 @@
 //! The data of a subscription that its attempts need.
 
+use crate::context::Context;
 use crate::outgoing::{Shape, without_query};
+use crate::renewal::Renewal;
 use crate::signing::Signing;
-use crate::store::Picked;
+use crate::store::StoredDefinition;
 use hooks_core::config::RetrySchedule;
 use hooks_core::sealed::{Keyring, Location};
 use hooks_core::{Invalid, Secret};
@@ -19,48 +21,43 @@ pub struct Definition {
     /// An error means that nothing can be sent, for example because a secret cannot be decrypted.
     pub shape: Result<Shape, Invalid>,
     pub schedule: RetrySchedule,
-    /// Whether there were no recent failures at the time of the claim.
-    pub is_healthy: bool,
-    /// Whether the last attempt had succeeded at the time of the claim.
-    pub is_proven: bool,
+    pub renewal: Option<Renewal>,
 }
 
 impl Definition {
-    pub fn read(
-        picked: &Picked,
-        keyring: &Keyring,
-        default: &RetrySchedule,
-        configured: Option<&Locations>,
-    ) -> Self {
-        let settings = &picked.stored.settings;
+    pub fn read(stored: &StoredDefinition, context: &Context) -> Self {
+        let settings = &stored.stored.settings;
         let schedule = settings.retry.as_ref().and_then(|value| RetrySchedule::from_value(value).ok());
         Self {
-            id: picked.id.clone(),
+            id: stored.id.clone(),
             shown_url: without_query(&settings.url),
-            shape: shape(picked, keyring, configured),
-            schedule: schedule.unwrap_or_else(|| default.clone()),
-            is_healthy: picked.proven && picked.strikes == 0 && !picked.failing,
-            is_proven: picked.proven,
+            shape: shape(stored, &context.keyring, context.locations.get(&stored.source)),
+            schedule: schedule.unwrap_or_else(|| context.settings.retry.clone()),
+            renewal: Renewal::of(stored, &context.keyring),
             settings: settings.clone(),
         }
     }
 }
 
-fn shape(picked: &Picked, keyring: &Keyring, configured: Option<&Locations>) -> Result<Shape, Invalid> {
+fn shape(
+    stored: &StoredDefinition,
+    keyring: &Keyring,
+    configured: Option<&Locations>,
+) -> Result<Shape, Invalid> {
     let mut locations =
-        Locations { credentials: picked.credentials.clone(), scheme_headers: picked.scheme_headers.clone() };
+        Locations { credentials: stored.credentials.clone(), scheme_headers: stored.scheme_headers.clone() };
     configured.inspect(|more| locations.extend(more));
-    let secrets = secrets(picked, keyring)?;
-    Ok(Shape { signing: Signing::read(&picked.stored.settings.signing, &secrets)?, secrets, locations })
+    let secrets = secrets(stored, keyring)?;
+    Ok(Shape { signing: Signing::read(&stored.stored.settings.signing, &secrets)?, secrets, locations })
 }
 
-fn secrets(picked: &Picked, keyring: &Keyring) -> Result<Vec<Secret>, Invalid> {
+fn secrets(stored: &StoredDefinition, keyring: &Keyring) -> Result<Vec<Secret>, Invalid> {
     let open = |sealed: &[u8], column| {
-        let place = Location { row: &picked.id, column };
+        let place = Location { row: &stored.id, column };
         keyring.open(sealed, place).map_err(|error| format!("cannot decrypt the signing secret: {error}"))
     };
-    let mut secrets = vec![open(&picked.secret, "secret")?];
-    if let Some(previous) = &picked.previous_secret {
+    let mut secrets = vec![open(&stored.secret, "secret")?];
+    if let Some(previous) = &stored.previous_secret {
         secrets.push(open(previous, "previous_secret")?);
     }
     Ok(secrets)

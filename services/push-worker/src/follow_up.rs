@@ -5,10 +5,10 @@
 use crate::context::Context;
 use crate::job::Finished;
 use crate::outcome::{Outcome, Verdict};
-use crate::store::{self, Claimed, Health, HealthRules, Withheld};
+use crate::store::{self, Claimed, Health, HealthRules, LastFailure, Withheld};
 use hooks_core::config::SYSTEM_SOURCE;
 use hooks_core::db::{Session, StoreError, notify_once};
-use hooks_core::ids;
+use hooks_push::backlog;
 use hooks_push::destination::origin;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -34,6 +34,7 @@ pub struct FollowUp {
     subscription: String,
     source: String,
     outcome: Option<Outcome>,
+    last: LastFailure,
     failed: Option<Value>,
 }
 
@@ -41,7 +42,7 @@ impl FollowUp {
     /// Returns None if nothing changes, because a healthy receiver accepted the event.
     pub fn of(one: &Finished) -> Option<Self> {
         let (claim, row) = (&one.claim, &one.row);
-        if row.outcome == Outcome::Succeeded && one.definition.is_healthy {
+        if row.outcome == Outcome::Succeeded && one.was_healthy {
             return None;
         }
         let failed = match row.verdict {
@@ -56,6 +57,7 @@ impl FollowUp {
             subscription: claim.subscription.clone(),
             source: claim.source.clone(),
             outcome: Some(row.outcome),
+            last: LastFailure { status: row.status, error: row.error.clone() },
             failed,
         })
     }
@@ -69,6 +71,7 @@ impl FollowUp {
             subscription: claim.subscription.clone(),
             source: claim.source.clone(),
             outcome: None,
+            last: LastFailure::default(),
             failed: Some(details),
         }
     }
@@ -109,10 +112,17 @@ async fn follow(context: &Context, batch: Vec<FollowUp>) -> Result<(), StoreErro
     let health = health_by_subscription(&batch);
     let mut appended = false;
     if !health.is_empty() {
-        store::update_health(&session, &rules, &health).await?;
+        for subscription in store::update_health(&session, &rules, &health).await? {
+            let deliveries = backlog::restart(&session, &subscription).await?;
+            log::info!(subscription, deliveries; "the receiver has recovered, sending its backlog");
+            context.new_incidents.notify_one();
+            notify_once(&session, "!push").await;
+        }
+        // The circuit may have closed.
+        context.wake.notify_one();
     }
     for ((subscription, source), (count, details)) in failures(&batch) {
-        appended |= report_failures(&session, &subscription, &source, count, &details).await?;
+        appended |= report_failures(context, &session, &subscription, &source, count, &details).await?;
     }
     if appended {
         notify_once(&session, SYSTEM_SOURCE).await;
@@ -133,11 +143,13 @@ fn health_by_subscription(batch: &[FollowUp]) -> Vec<(String, Health)> {
         let health = by_subscription.entry(&one.subscription).or_default();
         if outcome == Outcome::Succeeded {
             *health = Health { succeeded: true, ..Health::default() };
-        } else if outcome.is_strike() {
-            health.succeeded = false;
+            continue;
+        }
+        health.failure = Some(one.last.clone());
+        if outcome.is_strike() {
             health.strikes += 1;
         } else {
-            *health = Health { answered: true, ..Health::default() };
+            (health.strikes, health.answered) = (0, true);
         }
     }
     by_subscription.into_iter().map(|(id, health)| (id.to_owned(), health)).collect()
@@ -157,6 +169,7 @@ fn failures(batch: &[FollowUp]) -> BTreeMap<(String, String), (i32, Value)> {
 /// Returns true if it stored an event. Failed deliveries of `hooks.system` are only logged, because a report would
 /// cause the next failure.
 async fn report_failures(
+    context: &Context,
     session: &Session,
     subscription: &str,
     source: &str,
@@ -167,26 +180,19 @@ async fn report_failures(
     if source == SYSTEM_SOURCE {
         return Ok(false);
     }
-    report(session, subscription, DELIVERY_FAILED, Some(details), count).await
-}
-
-async fn report(
-    session: &Session,
-    subscription: &str,
-    kind: &str,
-    details: Option<&Value>,
-    count: i32,
-) -> Result<bool, StoreError> {
-    let event_id = ids::event_id(time::OffsetDateTime::now_utc());
-    let number = store::announce(session, subscription, kind, &event_id, details, count).await?;
-    Ok(number.is_some())
+    let public_url = context.public_url.as_deref();
+    Ok(store::announce(session, subscription, DELIVERY_FAILED, Some(details), count, public_url)
+        .await?
+        .is_some())
 }
 
 async fn report_withheld(context: &Context) -> Result<(), StoreError> {
     let session = context.pool.get().await?;
     let mut appended = false;
     for Withheld { subscription, kind, reason } in store::withheld(&session).await? {
-        let is_new = report(&session, &subscription, &kind, None, 0).await?;
+        let number =
+            store::announce(&session, &subscription, &kind, None, 0, context.public_url.as_deref()).await?;
+        let is_new = number.is_some();
         if is_new && kind == SUBSCRIPTION_DISABLED {
             log::warn!(subscription, reason = reason.unwrap_or_default(); "subscription disabled");
         }

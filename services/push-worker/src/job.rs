@@ -11,6 +11,8 @@ use std::time::Instant;
 pub struct Job {
     pub claim: Claimed,
     pub definition: Arc<Definition>,
+    /// Whether there were no recent failures at the time of the claim.
+    pub was_healthy: bool,
     pub fetched: Fetched,
     /// The earliest possible end of the lease.
     pub lease_until: Instant,
@@ -36,5 +38,6 @@ pub struct Finished {
     pub ended: Instant,
     pub claim: Claimed,
     pub definition: Arc<Definition>,
+    pub was_healthy: bool,
     pub slot: Slot,
 }

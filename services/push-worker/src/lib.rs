@@ -12,17 +12,20 @@ pub mod definition;
 pub mod filtering;
 pub mod follow_up;
 mod idle;
+mod incidents;
 pub mod job;
 pub mod metrics;
 pub mod outcome;
 pub mod outgoing;
 pub mod record;
+pub mod renewal;
 pub mod seams;
 pub mod sender;
 pub mod signing;
 pub mod slot;
 mod span;
 pub mod store;
+mod testing;
 pub mod worker;
 
 /// The name of the worker's connections in `pg_stat_activity`.

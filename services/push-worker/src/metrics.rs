@@ -34,6 +34,8 @@ hooks_core::metrics! {
         due_deliveries: Gauge;
         "Seconds since the oldest of them became due"
         oldest_due_seconds: Gauge<f64, AtomicU64>;
+        "Seconds for which every try of a subscription has failed; the 100 that have failed longest"
+        failing_seconds: Family<SubscriptionLabel, Gauge<f64, AtomicU64>>;
         "Deliveries that this worker holds"
         in_flight: Gauge;
         "Deliveries claimed"
@@ -77,6 +79,14 @@ impl Metrics {
     pub fn filtered_out(&self, subscription: &str, events: u64) {
         let label = SubscriptionLabel { subscription: subscription.to_owned() };
         self.filtered_out.get_or_create(&label).inc_by(events);
+    }
+
+    /// Replaces all failing subscriptions, each with its seconds.
+    pub fn set_failing(&self, failing: Vec<(String, f64)>) {
+        self.failing_seconds.clear();
+        for (subscription, seconds) in failing {
+            self.failing_seconds.get_or_create(&SubscriptionLabel { subscription }).set(seconds);
+        }
     }
 
     pub fn attempt(&self, outcome: Outcome) {

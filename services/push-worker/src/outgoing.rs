@@ -26,14 +26,17 @@ pub struct Shape {
     pub locations: Locations,
 }
 
-/// Identifies an attempt.
+/// Identifies a request.
 #[derive(Debug, Clone, Copy)]
-pub struct Label<'a> {
-    pub delivery: &'a str,
-    /// The number of the attempt, from 1. The history can show another number, because it is assigned when the attempt
-    /// is recorded, and a late attempt of another worker may be recorded first.
-    pub attempt: i32,
-    pub replay: bool,
+pub enum Label<'a> {
+    Attempt {
+        delivery: &'a str,
+        /// From 1. The history can show another number, because it is assigned when the attempt is recorded, and a late
+        /// attempt of another worker may be recorded first.
+        number: i32,
+        replay: bool,
+    },
+    Test,
 }
 
 /// A request ready to be sent.
@@ -61,6 +64,7 @@ pub fn build(
     };
     sign(&mut request, url, shape, event, now)?;
     set_own(&mut request, event, label);
+    request.describe_event(event.event_type.as_deref(), &shape.locations.target(&event.target));
     let value =
         signing::hooks_signature(&shape.secrets, now.unix_timestamp(), &event.event_id, &request.body);
     request.set("X-Hooks-Signature", &value);
@@ -70,15 +74,17 @@ pub fn build(
 
 fn set_own(request: &mut Request, event: &Event, label: Label<'_>) {
     request.set("X-Hooks-Source", &event.source);
-    request.set("X-Hooks-Sequence", &event.sequence.to_string());
     request.set("X-Hooks-Delivery-Id", event.delivery_id());
     request.set("X-Hooks-Event-Id", &event.event_id);
-    request.set("X-Hooks-Push-Id", label.delivery);
-    request.set("X-Hooks-Attempt", &label.attempt.to_string());
-    request.set(HOPS, &hops(&event.headers).saturating_add(1).to_string());
-    if label.replay {
-        request.set("X-Hooks-Replay", "1");
+    if let Label::Attempt { delivery, number, replay } = label {
+        request.set("X-Hooks-Sequence", &event.sequence.to_string());
+        request.set("X-Hooks-Push-Id", delivery);
+        request.set("X-Hooks-Attempt", &number.to_string());
+        if replay {
+            request.set("X-Hooks-Replay", "1");
+        }
     }
+    request.set(HOPS, &hops(&event.headers).saturating_add(1).to_string());
     if !request.has("User-Agent") {
         request.add("User-Agent", concat!("hooks/", env!("CARGO_PKG_VERSION")));
     }
@@ -193,7 +199,7 @@ mod tests {
             &Settings::default(),
             shape,
             event,
-            Label { delivery: "dlv_1", attempt: 2, replay: false },
+            Label::Attempt { delivery: "dlv_1", number: 2, replay: false },
             NOW,
         )
     }
@@ -235,7 +241,7 @@ mod tests {
         let sent: Vec<_> = outgoing.request.headers.iter().take(4).map(|(name, _)| &name[..]).collect();
         assert_eq!(sent, [&b"X-Twice"[..], b"x-twice", b"Webhook-Id", b"Content-Type"], "original spelling");
         let settings = Settings { forward_credentials: true, preserve_method: true, ..Settings::default() };
-        let (url, label) = (outgoing.url, Label { delivery: "dlv_1", attempt: 2, replay: false });
+        let (url, label) = (outgoing.url, Label::Attempt { delivery: "dlv_1", number: 2, replay: false });
         let outgoing = build(&url, &settings, &shape(), &event, label, NOW).expect("sendable");
         assert_eq!((text(&outgoing, "cookie"), outgoing.request.method.as_str()), (vec!["c"], "PUT"));
     }

@@ -10,7 +10,7 @@ use crate::follow_up::FollowUp;
 use crate::job::{Job, Report};
 use crate::outcome::LOST_CLAIMS;
 use crate::slot::Slot;
-use crate::store::{self, Claimed, Fetched};
+use crate::store::{self, Claimed, Fetched, Picked};
 use hooks_core::backoff::Reconnect;
 use hooks_core::db::{Failure, Kept, ListenState, SessionOptions, describe, failure_of};
 use std::collections::{BTreeSet, HashMap};
@@ -203,7 +203,7 @@ impl Worker {
         let slotted = self.slotted(&batch);
         let definitions = self.definitions(&batch);
         match self.load(&batch).await {
-            Ok(loaded) => self.spawn(slotted, &definitions, &loaded, batch.started),
+            Ok(loaded) => self.spawn(slotted, &definitions, &loaded, &batch),
             Err(error) => {
                 self.failed("cannot load claimed deliveries", &error).await;
                 for (claim, slot) in slotted {
@@ -225,12 +225,10 @@ impl Worker {
     }
 
     fn definitions(&self, batch: &Batch) -> HashMap<String, Arc<Definition>> {
-        let context = &self.context;
-        let read = batch.subscriptions.values().map(|one| {
-            let locations = context.locations.get(&one.source);
-            let definition = Definition::read(one, &context.keyring, &context.settings.retry, locations);
-            (one.id.clone(), Arc::new(definition))
-        });
+        let read = batch
+            .subscriptions
+            .values()
+            .map(|one| (one.id.clone(), Arc::new(Definition::read(&one.definition, &self.context))));
         read.collect()
     }
 
@@ -249,9 +247,9 @@ impl Worker {
         slotted: Vec<(Claimed, Slot)>,
         definitions: &HashMap<String, Arc<Definition>>,
         loaded: &Loaded,
-        started: Instant,
+        batch: &Batch,
     ) {
-        let lease_until = started + self.context.settings.lease;
+        let lease_until = batch.started + self.context.settings.lease;
         for (claim, slot) in slotted {
             let (context, reports) = (self.context.clone(), self.reports.clone());
             let name = (claim.source.clone(), claim.sequence);
@@ -260,7 +258,10 @@ impl Worker {
                 match (loaded.active.contains(&claim.subscription), loaded.events.get(&name), definition) {
                     (true, Some(fetched), Some(definition)) => {
                         let (fetched, confirmed) = (fetched.clone(), loaded.confirmed);
-                        let job = Job { claim, definition, fetched, lease_until, confirmed, slot };
+                        let was_healthy =
+                            batch.subscriptions.get(&claim.subscription).is_some_and(Picked::is_healthy);
+                        let job =
+                            Job { claim, definition, was_healthy, fetched, lease_until, confirmed, slot };
                         self.tasks.spawn(async move {
                             let report = deliver(&context, job).await;
                             let _ = reports.send(report).await;

@@ -22,6 +22,11 @@ pub fn subscription_id(now: OffsetDateTime) -> String {
     with_prefix("sub_", now)
 }
 
+/// `test_…`: a test of a push subscription.
+pub fn test_id(now: OffsetDateTime) -> String {
+    with_prefix("test_", now)
+}
+
 /// `req_…`: an HTTP request whose client did not send an id.
 fn request_id(now: OffsetDateTime) -> String {
     with_prefix("req_", now)

@@ -163,6 +163,11 @@ impl<'a> Location<'a> {
         Self { row: source, column: "captured_secrets.sealed" }
     }
 
+    /// The place of the secrets with which push-workers renew the signatures of a source.
+    pub fn for_renewal(source: &'a str) -> Self {
+        Self { row: source, column: "source_secrets.for_renewal" }
+    }
+
     /// The data that is authenticated together with the value. Length prefixes make it unambiguous.
     fn authenticated(&self) -> Vec<u8> {
         let mut out = Vec::new();

@@ -37,6 +37,24 @@ impl Request {
         self.headers.iter().any(|(known, _)| known.eq_ignore_ascii_case(name.as_bytes()))
     }
 
+    /// Adds the event's type, and its original path if that has a sub-path or a query. `masked_target` has `***` in place of
+    /// credentials; those parameters are omitted.
+    pub fn describe_event(&mut self, event_type: Option<&str>, masked_target: &str) {
+        if let Some(event_type) = event_type {
+            self.set("X-Hooks-Event-Type", event_type);
+        }
+        let (path, query) = masked_target.split_once('?').unwrap_or((masked_target, ""));
+        let kept: Vec<&str> =
+            query.split('&').filter(|pair| !pair.is_empty() && !pair.ends_with("=***")).collect();
+        // The first two segments are `ingest` and the source.
+        let has_sub_path = path.splitn(4, '/').nth(3).is_some_and(|rest| !rest.is_empty());
+        if !kept.is_empty() {
+            self.set("X-Hooks-Original-Path", &format!("{path}?{}", kept.join("&")));
+        } else if has_sub_path {
+            self.set("X-Hooks-Original-Path", path);
+        }
+    }
+
     /// Removes the headers named in `replaced`, sets `headers`, adds those of `defaults` that are missing, and sets the
     /// `query` parameters. `url` is the destination.
     pub fn rewrite(

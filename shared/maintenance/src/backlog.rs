@@ -1,7 +1,7 @@
 //! Events that push still needs, and their expiry after the backlog limit.
 
 use super::partition::Partition;
-use super::{Error, statements};
+use super::{Error, Settings, statements};
 use hooks_core::db::{Session, describe, transaction};
 use hooks_core::ids;
 use serde_json::json;
@@ -18,6 +18,7 @@ pub async fn needs(session: &Session, source: &str, partition: &Partition) -> Re
 /// events on `hooks.system`. Returns how many events were lost, counted per subscription.
 pub async fn expire(
     session: &Session,
+    settings: &Settings,
     source: &str,
     from: OffsetDateTime,
     before: OffsetDateTime,
@@ -41,16 +42,28 @@ pub async fn expire(
         total += count as u64;
         log::warn!(subscription = subscription.as_str(), source, deliveries, events;
             "undelivered events expired after the backlog limit");
-        announce(session, &subscription, source, deliveries, events).await;
+        announce(session, settings, &subscription, source, deliveries, events).await;
     }
     Ok(total)
 }
 
-async fn announce(session: &Session, subscription: &str, source: &str, deliveries: i64, events: i64) {
+async fn announce(
+    session: &Session,
+    settings: &Settings,
+    subscription: &str,
+    source: &str,
+    deliveries: i64,
+    events: i64,
+) {
     let event_id = ids::event_id(OffsetDateTime::now_utc());
     let details = json!({"source": source, "deliveries": deliveries, "events": events});
     let count = i32::try_from(deliveries + events).unwrap_or(i32::MAX);
-    let done = session.run(statements::ANNOUNCE_EXPIRED, &[&subscription, &event_id, &details, &count]).await;
+    let done = session
+        .run(
+            statements::ANNOUNCE_EXPIRED,
+            &[&subscription, &event_id, &details, &count, &settings.public_url],
+        )
+        .await;
     if let Err(error) = done {
         log::warn!(subscription; "could not announce expired events on hooks.system: {}", describe(&error));
     }

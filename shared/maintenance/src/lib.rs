@@ -42,6 +42,8 @@ pub struct Settings {
     /// How long to keep finished deliveries and their attempts.
     pub history: Duration,
     pub audit_retention: Retention,
+    /// For the links in system events.
+    pub public_url: Option<String>,
 }
 
 impl From<&Config> for Settings {
@@ -54,6 +56,7 @@ impl From<&Config> for Settings {
             backlog_limit: config.push.backlog_limit,
             history: config.push.history,
             audit_retention: config.inspector.audit_retention,
+            public_url: config.public_url.clone(),
         }
     }
 }
@@ -160,6 +163,8 @@ async fn tidy(session: &Session, settings: &Settings, report: &mut Report) -> Re
     session.run(statements::DROP_SEARCH_PARTITIONS, &[]).await?;
     session.run(statements::TIDY_DUPLICATES, &[]).await?;
     session.run(statements::TIDY_NOTICES, &[]).await?;
+    session.run(statements::TIDY_TESTS, &[]).await?;
+    session.run(statements::TIDY_INCIDENTS, &[]).await?;
     if let Retention::For(kept) = settings.audit_retention {
         report.audit = session.run(statements::TIDY_AUDIT, &[&kept.as_secs_f64()]).await?;
     }

@@ -84,7 +84,8 @@ pub async fn apply(session: &Session, settings: &Settings, report: &mut Report) 
             Plan::Drop { expire_backlog } => {
                 for source in expire_backlog {
                     let all = (partition.lower(), partition.upper());
-                    report.expired_backlog += backlog::expire(session, &source, all.0, all.1).await?;
+                    report.expired_backlog +=
+                        backlog::expire(session, settings, &source, all.0, all.1).await?;
                 }
                 remove(session, partition, report).await?;
             }
@@ -151,7 +152,7 @@ async fn delete_expired(
     let backlog_ends = before.min(now - settings.backlog_limit);
     let done = async {
         if backlog_ends > lower {
-            report.expired_backlog += backlog::expire(session, source, lower, backlog_ends).await?;
+            report.expired_backlog += backlog::expire(session, settings, source, lower, backlog_ends).await?;
         }
         loop {
             let deleted = backlog::under_cursor_locks(session, source, async {

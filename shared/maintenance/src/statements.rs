@@ -21,7 +21,7 @@ hooks_core::statements! {
     pub LOCK_SOURCE_CURSORS = include_str!("store/lock_source_cursors.sql");
     pub EXPIRE_BACKLOG = include_str!("store/expire_backlog.sql");
     /// Announces on hooks.system that a subscription lost events.
-    pub ANNOUNCE_EXPIRED = "select append_system_event($1, 'backlog.expired', $2, $3, $4) as number";
+    pub ANNOUNCE_EXPIRED = "select append_system_event($1, 'backlog.expired', $2, $3, $4, $5) as number";
     pub DELETE_EXPIRED = include_str!("store/delete_expired.sql");
     pub TIDY_SEARCH = include_str!("store/tidy_search.sql");
     /// The same for the index of the previous build, which has a partition for each day.
@@ -84,4 +84,11 @@ hooks_core::statements! {
              select from event_days e where e.source = d.source and e.day = (d.received_at at time zone 'UTC')::date)";
     /// Deletes rate limits of `hooks.system` events that have not been used for a day.
     pub TIDY_NOTICES = "delete from system_notices where withheld = 0 and announced_at < now() - interval '1 day'";
+    /// Tests contain responses, so they are not kept for long.
+    pub TIDY_TESTS = "delete from subscription_tests where requested_at < now() - interval '1 hour'";
+    /// Deletes incidents that have ended, or whose subscription no longer exists. Those of the last day limit new ones.
+    pub TIDY_INCIDENTS =
+        "delete from incidents
+         where closed_at < now() - interval '1 day'
+             or kind = 'subscription.failing' and subject not in (select id from push_subscriptions)";
 }

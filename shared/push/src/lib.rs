@@ -1,5 +1,6 @@
 //! Settings and destinations of push subscriptions, for the worker, the inspector and hooksctl.
 
+pub mod backlog;
 pub mod declared;
 pub mod destination;
 pub mod proxied;

@@ -28,6 +28,8 @@ pub struct Settings {
     pub r#where: Option<Value>,
     /// `hooks`, `standard_webhooks`, or the preset in whose scheme requests are signed.
     pub signing: String,
+    /// Renew the provider's signature when it is too old for the provider's SDK. Only with `signing: hooks`.
+    pub resign: bool,
     /// Concurrent requests, 1 to 1,000.
     pub max_in_flight: i32,
     /// Requests per second.
@@ -57,6 +59,7 @@ impl Default for Settings {
             url: String::new(),
             r#where: None,
             signing: "hooks".to_owned(),
+            resign: true,
             max_in_flight: 10,
             rate: None,
             ordered: false,

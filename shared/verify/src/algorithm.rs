@@ -111,6 +111,10 @@ impl Algorithm {
         }
     }
 
+    pub(super) fn is_shared(&self) -> bool {
+        matches!(self, Self::Shared { .. })
+    }
+
     /// One signature for each secret. None for algorithms with public keys.
     pub(super) fn sign(
         &self,

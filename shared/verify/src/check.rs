@@ -5,6 +5,7 @@ use super::fields::Fields;
 use super::key::KeySpec;
 use super::key_store::Wanted;
 use super::message::{Message, Signed};
+use super::renewal::{NotRenewable, Renewed};
 use super::request::View;
 use super::settings::Settings;
 use super::source::Source;
@@ -46,6 +47,15 @@ pub(super) trait Check: fmt::Debug + Send + Sync {
     fn sign(&self, _message: &Message<'_>, _changes: &mut Signed) -> Result<(), Invalid> {
         Err("only the provider can sign".into())
     }
+    /// Whether [`Self::renew`] works, and if so, whether the signature covers the URL. Called only for types that sign a
+    /// time.
+    fn renewable(&self) -> Result<SignsUrl, NotRenewable> {
+        Err(NotRenewable::PrivateKey)
+    }
+    /// See [`super::Renewer::renew`].
+    fn renew(&self, _view: &View<'_>, _now: OffsetDateTime) -> Option<Renewed> {
+        None
+    }
     /// SHA-256 of the signed content, for types that sign a time. Called only for genuine requests.
     fn content(&self, _view: &View<'_>) -> Option<[u8; 32]> {
         None
@@ -57,6 +67,8 @@ pub(super) trait Check: fmt::Debug + Send + Sync {
     /// Describes the check to people.
     fn cover(&self) -> Cover;
 }
+
+pub(super) struct SignsUrl(pub(super) bool);
 
 /// What a check covers.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -118,6 +130,8 @@ pub(super) struct TimeRule {
     pub(super) from: TimeFrom,
     pub(super) unit: Unit,
     pub(super) limits: Limits,
+    /// The age that the provider's SDK allows, if it is known.
+    pub(super) sdk_max_age: Option<Duration>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]

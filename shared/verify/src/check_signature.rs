@@ -1,12 +1,13 @@
 //! The types that sign a text built from the request: `hmac`, `hash`, `ed25519` and `ecdsa_p256_sha256`.
 
 use super::address::{self, Address};
-use super::algorithm::Algorithm;
-use super::check::{Check, Context, Cover, TimeFrom};
+use super::algorithm::{Algorithm, equal};
+use super::check::{Check, Context, Cover, SignsUrl, TimeFrom};
 use super::encoding::Encoding;
 use super::fields::Fields;
 use super::mac::Sink;
 use super::message::{Message, Signed as Changes};
+use super::renewal::{self, NotRenewable, Renewed};
 use super::request::{Request, View};
 use super::signature_header::{Format, Offered};
 use super::source::{self, Source};
@@ -202,6 +203,20 @@ impl Signed {
         Ok(Parts { candidates: offered.candidates, time, fill })
     }
 
+    fn time_sources(&self) -> &[Source] {
+        match &self.time {
+            TimeFrom::Sources(sources) => sources,
+            TimeFrom::Nowhere | TimeFrom::Signature => &[],
+        }
+    }
+
+    /// The signature for each template and, within that, for each secret.
+    fn all_signatures(&self, fill: &Fill<'_>) -> Option<Vec<Vec<u8>>> {
+        let sign =
+            |template: &Template| self.algorithm.sign(|secret, sink| template.feed(fill, secret, sink)).ok();
+        Some(self.templates.iter().map(sign).collect::<Option<Vec<_>>>()?.concat())
+    }
+
     fn unreadable_time(&self) -> Refusal {
         let place = match &self.time {
             TimeFrom::Sources(sources) => source::naming(sources),
@@ -308,6 +323,55 @@ impl Check for Signed {
         let signatures = self.algorithm.sign(|secret, sink| template.feed(&fill, secret, sink));
         let value = self.format.write(&time, &signatures.map_err(|refusal| refusal.detail)?);
         changes.put_all(signature, &value, message)
+    }
+
+    fn renewable(&self) -> Result<SignsUrl, NotRenewable> {
+        let is_header = |source: &Source| matches!(source, Source::Header(_));
+        if !self.algorithm.is_shared() {
+            Err(NotRenewable::PrivateKey)
+        } else if !self.templates.iter().all(Template::covers_body) {
+            Err(NotRenewable::BodyNotSigned)
+        } else if self.time_sources().iter().any(Source::in_body) {
+            Err(NotRenewable::TimeInBody)
+        } else if !self.signature.iter().chain(self.time_sources()).all(is_header) {
+            Err(NotRenewable::Format)
+        } else {
+            Ok(SignsUrl(self.templates.iter().any(Template::covers_url)))
+        }
+    }
+
+    fn renew(&self, view: &View<'_>, now: OffsetDateTime) -> Option<Renewed> {
+        let Parts { candidates, fill, .. } = self.read(view).ok()?;
+        let (time, mut headers) = (self.unit.write(now), view.request.headers.to_vec());
+        for name in self.time_sources().iter().filter_map(Source::header) {
+            renewal::replace(&mut headers, name, &time);
+        }
+        let old = self.all_signatures(&fill)?;
+        let changed = View::new(Request { headers: &headers, ..view.request });
+        let timestamp = Some(time.as_bytes().into());
+        let new =
+            self.all_signatures(&Fill { view: &changed, timestamp, id: fill.id, address: &self.address })?;
+        let successors = |candidates: &[Vec<u8>]| {
+            let offered = old.iter().zip(&new).filter(|(old, _)| equal(candidates, old).into());
+            let mut found: Vec<Vec<u8>> = offered.map(|(_, new)| new.clone()).collect();
+            found.dedup();
+            Some(found).filter(|found| !found.is_empty())
+        };
+        let of_request = successors(&candidates);
+        let has_same_secret = of_request.is_some();
+        let of_request = of_request.unwrap_or_else(|| new.iter().take(1).cloned().collect());
+        for name in self.signature.iter().filter_map(Source::header) {
+            // Box has a header for each of its two keys.
+            let mut offered = Offered::default();
+            view.header_lines(name).for_each(|line| drop(self.format.read(line, &mut offered)));
+            let own = successors(&offered.candidates);
+            renewal::replace(
+                &mut headers,
+                name,
+                &self.format.write(&time, own.as_ref().unwrap_or(&of_request)),
+            );
+        }
+        Some(Renewed { headers, has_same_secret })
     }
 
     fn content(&self, view: &View<'_>) -> Option<[u8; 32]> {

@@ -1,12 +1,13 @@
 //! Type `jws`: a header with a compact JSON Web Signature (RFC 7515) that contains a digest of the body.
 
-use super::check::{Check, Context, Cover, TimeFrom};
+use super::check::{Check, Context, Cover, SignsUrl, TimeFrom};
 use super::encoding::Encoding;
 use super::jwk::Jwk;
 use super::key::{KeyEncoding, KeySpec};
 use super::key_store::{KeyStore, PlaidAccount, Wanted};
 use super::mac::{Hash, MacKey};
 use super::message::{Message, Signed, first};
+use super::renewal::NotRenewable;
 use super::request::View;
 use super::source::{self, Source};
 use super::timestamp::Unit;
@@ -290,6 +291,14 @@ impl Check for Jws {
 
     fn content(&self, view: &View<'_>) -> Option<[u8; 32]> {
         Some(Sha256::digest(self.token(view).ok()?.signing_input).into())
+    }
+
+    fn renewable(&self) -> Result<SignsUrl, NotRenewable> {
+        Err(if matches!(self.keys, JwsKeys::Hs256(_)) {
+            NotRenewable::Format
+        } else {
+            NotRenewable::PrivateKey
+        })
     }
 
     fn cover(&self) -> Cover {

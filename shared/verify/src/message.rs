@@ -51,9 +51,8 @@ impl Signed {
     }
 
     pub(super) fn add_default(&mut self, sources: &[Source], value: &str) {
-        let header =
-            |source: &Source| if let Source::Header(name) = source { Some(name.to_string()) } else { None };
-        self.defaults.extend(sources.iter().find_map(header).map(|name| (name, value.to_owned())));
+        self.defaults
+            .extend(sources.iter().find_map(Source::header).map(|name| (name.to_owned(), value.to_owned())));
     }
 
     /// Puts a value where a scheme expects it.

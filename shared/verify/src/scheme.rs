@@ -2,9 +2,10 @@
 
 use super::address::Address;
 use super::challenge::{self, Challenge};
-use super::check::{Check, Context, TimeFrom, TimeRule};
+use super::check::{Check, Context, SignsUrl, TimeFrom, TimeRule};
 use super::fields::Fields;
 use super::message::{Message, Signed};
+use super::renewal::{NotRenewable, Renewable};
 use super::request::{View, media_type};
 use super::settings::Settings;
 use super::source::{self, Source};
@@ -23,6 +24,9 @@ pub(super) struct Scheme {
     only_if: Vec<(Source, String)>,
     pub(super) check: Box<dyn Check>,
     pub(super) limits: Limits,
+    pub(super) address: Address,
+    /// `None` if the scheme signs no time.
+    pub(super) renewal: Option<Result<Renewable, NotRenewable>>,
     challenges: Vec<Challenge>,
     id: Vec<Source>,
     id_join: Vec<Source>,
@@ -61,6 +65,12 @@ impl Scheme {
         }
         let scheme = check.map(|check| Self {
             only_if: only_if(&fields),
+            renewal: check.cover().time.then(|| {
+                let SignsUrl(signs_url) = check.renewable()?;
+                let tolerance = time.sdk_max_age.map(Duration::unsigned_abs);
+                Ok(Renewable::new(&fields, signs_url.then(|| address.of("")), tolerance))
+            }),
+            address: address.clone(),
             check,
             limits: time.limits,
             challenges,
@@ -78,6 +88,10 @@ impl Scheme {
         }
         fields.finish();
         scheme
+    }
+
+    pub(super) fn renewable(&self) -> Option<Renewable> {
+        self.renewal?.ok()
     }
 
     pub(super) fn applies(&self, view: &View<'_>) -> Result<bool, Refusal> {
@@ -187,7 +201,8 @@ impl Scheme {
             let content = timestamp.and_then(|_| self.check.content(view));
             content.map(Dedupe::SignedContent).or(self.unique_bodies.then_some(Dedupe::Body))
         };
-        Verified { timestamp, delivery_id, event_type, dedupe, repeats: self.repeats }
+        let scheme = self.renewable().map(|scheme| scheme.id);
+        Verified { timestamp, delivery_id, event_type, dedupe, repeats: self.repeats, scheme }
     }
 
     pub(super) fn summary(&self) -> Summary {
@@ -267,7 +282,7 @@ pub(super) fn reads_time(table: &Map<String, Value>) -> bool {
 pub(super) fn time_rule(fields: &Fields<'_>, settings: &Settings) -> TimeRule {
     let Some(table) = fields.table("timestamp") else {
         let limits = Limits { max_age: None, max_future: None };
-        return TimeRule { from: TimeFrom::Nowhere, unit: Unit::Seconds, limits };
+        return TimeRule { from: TimeFrom::Nowhere, unit: Unit::Seconds, limits, sdk_max_age: None };
     };
     let unit = table.named("unit", &Unit::NAMES).unwrap_or(Unit::Seconds);
     let from = match table.texts("from").as_slice() {
@@ -279,6 +294,7 @@ pub(super) fn time_rule(fields: &Fields<'_>, settings: &Settings) -> TimeRule {
     let written_age = seconds(&table, "max_age");
     let own_age = written_age.unwrap_or(Some(default_age.unwrap_or(DEFAULT_MAX_AGE)));
     let own_future = seconds(&table, "max_future");
+    let sdk_max_age = seconds(&table, "sdk_max_age").or(written_age).flatten();
     table.finish();
     let window = settings.skew_window.filter(|window| !window.is_zero());
     let window = window.and_then(|window| Duration::try_from(window).ok());
@@ -301,7 +317,7 @@ pub(super) fn time_rule(fields: &Fields<'_>, settings: &Settings) -> TimeRule {
         }
         Some(_) => {}
     }
-    TimeRule { from, unit, limits }
+    TimeRule { from, unit, limits, sdk_max_age }
 }
 
 /// Reads a number of seconds. The inner `None` (`null`) means no limit, the outer one a missing or invalid key.

@@ -109,6 +109,11 @@ impl Source {
         }
     }
 
+    /// The name, if the source is a single header.
+    pub(super) fn header(&self) -> Option<&str> {
+        if let Self::Header(name) = self { Some(name) } else { None }
+    }
+
     /// Whether the value is part of the body.
     pub(super) fn in_body(&self) -> bool {
         matches!(self, Self::Json(_) | Self::Form(_))

@@ -64,6 +64,10 @@ impl Template {
         self.0.iter().any(|piece| matches!(piece, Piece::Url | Piece::UrlDecoded))
     }
 
+    pub(super) fn covers_url(&self) -> bool {
+        self.needs_url() || self.contains(&Piece::Path)
+    }
+
     pub(super) fn fields(&self) -> impl Iterator<Item = &Source> {
         self.0.iter().filter_map(|piece| if let Piece::Field(source) = piece { Some(source) } else { None })
     }

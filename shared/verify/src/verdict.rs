@@ -40,6 +40,8 @@ pub struct Verified {
     /// `None` if the scheme cannot tell a retry from another event with the same body.
     pub dedupe: Option<Dedupe>,
     pub repeats: Repeats,
+    /// The [`super::Renewable::id`] of the scheme that the request has passed, if its signature can be renewed.
+    pub scheme: Option<i64>,
 }
 
 /// How to treat another request with the same id from this provider.

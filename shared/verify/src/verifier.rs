@@ -4,6 +4,7 @@ use super::answers::{self, Ack};
 use super::fields::{Fields, Report};
 use super::key_store::Wanted;
 use super::plan::{self, Table, Tree};
+use super::renewal::{NotRenewable, Renewable};
 use super::request::{Request, View};
 use super::scheme::{self, Scheme};
 use super::settings::{Fault, Settings};
@@ -90,6 +91,11 @@ impl Verifier {
         all.sort_unstable();
         all.dedup();
         all
+    }
+
+    /// For each alternative that signs a time, whether the relay can renew its signatures.
+    pub fn renewals(&self) -> Vec<Result<Renewable, NotRenewable>> {
+        self.schemes.leaves().into_iter().filter_map(|scheme| scheme.renewal).collect()
     }
 
     /// The answer to a stored event.
@@ -221,6 +227,7 @@ fn all(parts: &[Tree<Scheme>], view: &View<'_>, now: OffsetDateTime) -> Verdict 
         let earlier = first.unwrap_or_else(|| verified.clone());
         first = Some(Verified {
             timestamp: earlier.timestamp.or(verified.timestamp),
+            scheme: earlier.scheme.or(verified.scheme),
             event_type: earlier.event_type.clone().or(verified.event_type.clone()),
             ..if earlier.dedupe.is_some() { earlier } else { verified }
         });

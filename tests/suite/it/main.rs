@@ -12,6 +12,7 @@ mod kit_receiver;
 mod kit_sse;
 mod leaks;
 mod matching;
+mod outage;
 mod privacy;
 mod privileges;
 mod readers;

@@ -128,6 +128,12 @@ async fn roles_cannot_read_tables_that_they_do_not_need() {
         ("push_worker", "listeners"),
         ("push_worker", "log_state"),
         ("subscribe", "audit"),
+        ("subscribe", "source_secrets"),
+        ("subscribe", "subscription_definitions"),
+        ("inspector", "source_secrets"),
+        ("inspector", "captured_secrets"),
+        ("inspector", "subscription_definitions"),
+        ("push_worker", "captured_secrets"),
     ] {
         let client = db.client_for(role).await;
         let error = client.batch_execute(&format!("select * from {table}")).await.expect_err(table);

@@ -27,6 +27,12 @@ fn yaml(sources: &str) -> String {
     format!("push: {{allow_destinations: [loopback]}}\nsources:\n{}", sources.replace("KEY", KEY))
 }
 
+async fn launch(service: &str, db: &TestDb, config: &ConfigFile, keys: &str) -> Service {
+    let (name, value) = db.env_for(&service.replace('-', "_"));
+    let launch = Launch::service(&format!("hooks-{service}")).config(config.path()).env(name, value);
+    launch.env("HOOKS_SECRET_KEYS", keys).start_ready(PATIENCE).await
+}
+
 impl Whole {
     /// `sources` are the lines below `sources:`. `KEY` in them stands for [`KEY`].
     pub async fn start(sources: &str) -> Self {
@@ -38,11 +44,7 @@ impl Whole {
     }
 
     async fn on(db: TestDb, config: ConfigFile, receiver: Receiver) -> Self {
-        let start = async |service: &str| {
-            let (name, value) = db.env_for(&service.replace('-', "_"));
-            let launch = Launch::service(&format!("hooks-{service}")).config(config.path()).env(name, value);
-            launch.env("HOOKS_SECRET_KEYS", KEYS).start_ready(PATIENCE).await
-        };
+        let start = |service| launch(service, &db, &config, KEYS);
         let (ingest, subscribe, inspector, worker) =
             tokio::join!(start("ingest"), start("subscribe"), start("inspector"), start("push-worker"));
         Self { ingest, subscribe, inspector, worker, receiver, db, config }
@@ -62,6 +64,11 @@ impl Whole {
         self.stop().await;
         self.config.rewrite(&yaml(sources));
         Self::on(self.db, self.config, self.receiver).await
+    }
+
+    /// Starts one more service, with other `HOOKS_SECRET_KEYS` or none.
+    pub async fn another(&self, service: &str, keys: &str) -> Service {
+        launch(service, &self.db, &self.config, keys).await
     }
 
     /// Runs hooksctl as an administrator. `more` adds or replaces variables.

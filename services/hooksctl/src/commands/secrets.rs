@@ -32,7 +32,7 @@ async fn reencrypt(global: &Global) -> Result<()> {
     let keyring = database::keyring()?;
     let session = database::connect(SessionOptions::unhurried("hooksctl secrets")).await?;
     database::expect_schema(&session).await?;
-    let count = reseal_push(&session, &keyring).await? + reseal_captured(&session, &keyring).await?;
+    let count = reseal_push(&session, &keyring).await? + reseal_sources(&session, &keyring).await?;
     match global.json {
         true => line(&json!({"reencrypted": count}).to_string()),
         false => {
@@ -63,17 +63,21 @@ async fn reseal_push(session: &Session, keyring: &Keyring) -> Result<u64> {
     Ok(resealed)
 }
 
-/// Does the same for secrets that were captured in handshakes. Returns how many changed.
-async fn reseal_captured(session: &Session, keyring: &Keyring) -> Result<u64> {
+/// Does the same for the secrets of sources. Returns how many sources changed.
+async fn reseal_sources(session: &Session, keyring: &Keyring) -> Result<u64> {
     let mut resealed = 0;
-    for row in session.rows(store::CAPTURED_SECRETS, &[]).await.map_err(database::failed)? {
-        let (source, sealed): (String, Vec<u8>) = (row.get("source"), row.get("sealed"));
-        if !keyring.is_outdated(&sealed) {
+    for row in session.rows(store::SOURCE_SECRETS, &[]).await.map_err(database::failed)? {
+        let source: &str = row.get("source");
+        let old: [Option<&[u8]>; 2] = [row.get("captured"), row.get("for_renewal")];
+        if !old.iter().flatten().any(|sealed| keyring.is_outdated(sealed)) {
             continue;
         }
-        let place = Location::captured(&source);
-        let again = keyring.seal(&keyring.open(&sealed, place).map_err(unreadable)?, place);
-        let kept = session.run(store::RESEAL_CAPTURED, &[&source, &again, &sealed]).await;
+        let again = |sealed: Option<&[u8]>, place| {
+            let opened = sealed.map(|sealed| keyring.open(sealed, place)).transpose().map_err(unreadable);
+            opened.map(|secret| secret.map(|secret| keyring.seal(&secret, place)))
+        };
+        let new = [again(old[0], Location::captured(source))?, again(old[1], Location::for_renewal(source))?];
+        let kept = session.run(store::RESEAL_SOURCE, &[&source, &new[0], &new[1], &old[0], &old[1]]).await;
         resealed += kept.map_err(database::failed)?;
     }
     Ok(resealed)

@@ -104,16 +104,13 @@ hooks_core::statements! {
          where source = $1 and wish_id = $2";
     pub CAPTURED_SECRET = include_str!("captured_secret.sql");
     pub RECORD_SECRET_SHOWN = include_str!("record_secret_shown.sql");
-    /// Every secret that was captured in a handshake, to encrypt it again.
-    pub CAPTURED_SECRETS =
-        "select source, sealed
-         from captured_secrets
-         order by source";
-    /// Stores $2, the newly encrypted secret of source $1, unless the stored one is no longer $3.
-    pub RESEAL_CAPTURED =
-        "update captured_secrets
-         set sealed = $2
-         where source = $1 and sealed = $3";
+    /// The secrets of all sources, to encrypt them again.
+    pub SOURCE_SECRETS = "select source, captured, for_renewal from source_secrets order by source";
+    /// Stores $2 and $3, the newly encrypted secrets of source $1, unless the stored ones are no longer $4 and $5.
+    pub RESEAL_SOURCE =
+        "update source_secrets
+         set captured = $2, for_renewal = $3
+         where source = $1 and (captured, for_renewal) is not distinct from ($4, $5)";
     pub PUSH_SECRETS =
         "select id, secret, previous_secret from push_subscriptions where deleted_at is null order by id";
     /// Stores secrets that were encrypted again, unless they have changed in the meantime.

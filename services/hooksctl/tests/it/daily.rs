@@ -115,7 +115,10 @@ Name  Source  Status    Pending  Failed  URL
 shop  demo    ✓ Active        0       0  http://localhost:PORT/webhooks",
     )
     .await;
-    let test = "✓ hooks.system/1 → shop    200 OK, N ms";
+    let test = "
+✓ test → shop    200 OK, N ms
+A test does not have the provider's signature, so a handler that checks that
+signature will reject it.";
     assert_shows(desk.ctl(&["push", "test", "shop"]), 0, test).await;
 }
 

@@ -14,9 +14,16 @@ async fn ctl(db: &TestDb, args: &[&str]) -> hooks_testkit::process::Output {
     run("hooksctl", args, &[("HOOKS_DATABASE_URL", &db.url())], b"").await
 }
 
-/// Removes what migrations 15 and 16 cannot create twice.
+/// Removes what migration 15 and later ones cannot create twice.
 const UNDO_15: &str = "
     delete from refinery_schema_history where version >= 15; delete from schema_versions where version >= 15;
+    drop view incident_changes, failing_subscriptions, subscription_definitions, renewing_subscriptions, captured_secrets;
+    drop table source_secrets, subscription_tests, source_rejections, incidents;
+    create table captured_secrets (source text, sealed bytea, captured_at timestamptz, renewable_until timestamptz);
+    alter table captured_secrets owner to hooks_owner;
+    drop function counted, system_event_text, store_system_event, report_incident;
+    alter table push_subscriptions drop resign; alter table attempts drop signature; alter table outboxes drop healthy_at;
+    alter table subscription_cursors drop last_failure_at, drop last_status, drop last_error, drop recovered_at;
     alter table service_instances drop max_connections;
     drop table sources, unknown_sources, sequence_gaps;
     drop view token_rights;

@@ -31,7 +31,11 @@ async fn failed_deliveries_are_retried_by_filter_and_by_name() {
     let done = desk.run(&["deliveries", "retry", "--source", "demo", "--status", "500", "--yes"]).await;
     assert_says(&done, 0, &["3 failed deliveries", "retried 3"]);
     desk.wait_for("a", "delivered", 4, 2).await;
-    assert_says(&desk.run(&["deliveries", "retry", "--all", "--yes"]).await, 3, &["no failed deliveries"]);
+    assert_says(
+        &desk.run(&["deliveries", "retry", "--all", "--yes"]).await,
+        3,
+        &["no failed or waiting deliveries"],
+    );
     let again = desk.run(&["deliveries", "retry", "demo/1", "--to", "a"]).await;
     assert_says(&again, 4, &["delivered", "only a failed or pending one"]);
     // The former name.

@@ -65,7 +65,7 @@ async fn subscription_is_created_paused_changed_and_deleted() {
     desk.run(&["push", "resume", "b"]).await.expect_success();
     let delivery = desk.run(&["push", "test", "b"]).await.expect_success().stdout.trim().to_owned();
     let arrived = receiver.wait_for(1, PATIENCE).await;
-    assert_eq!(arrived[0].header("x-hooks-source"), Some("hooks.system"));
+    assert_eq!(arrived[0].header("x-hooks-source"), Some("demo"));
     assert_eq!(arrived[0].header("x-hooks-push-id"), Some(delivery.as_str()));
     assert_says(&desk.run(&["push", "rm", "b"]).await, 2, &["nothing was done", "--yes"]);
     desk.run(&["push", "rm", "b", "--yes"]).await.expect_success();

@@ -21,6 +21,7 @@ pub struct Columns<'a> {
     remote_addrs: Vec<Option<IpAddr>>,
     bodies: Vec<&'a [u8]>,
     hashes: Vec<&'a [u8]>,
+    schemes: Vec<Option<i64>>,
 }
 
 impl<'a> Columns<'a> {
@@ -41,12 +42,13 @@ impl<'a> Columns<'a> {
             columns.remote_addrs.push(event.remote_addr);
             columns.bodies.push(&event.body);
             columns.hashes.push(&event.body_sha256);
+            columns.schemes.push(event.verified_scheme);
         }
         columns
     }
 
     /// In the order of `append.sql`.
-    pub fn parameters(&self) -> [&(dyn ToSql + Sync); 14] {
+    pub fn parameters(&self) -> [&(dyn ToSql + Sync); 15] {
         [
             &self.sources,
             &self.event_ids,
@@ -62,6 +64,7 @@ impl<'a> Columns<'a> {
             &self.remote_addrs,
             &self.bodies,
             &self.hashes,
+            &self.schemes,
         ]
     }
 }

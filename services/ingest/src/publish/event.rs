@@ -7,10 +7,13 @@ use bytes::Bytes;
 use hooks_core::Invalid;
 use hooks_core::event::encode_headers;
 use hooks_verify::{Dedupe, Repeats};
+use serde_json::value::RawValue;
 use serde_json::{Map, Value};
 use sha2::{Digest, Sha256};
 use std::net::IpAddr;
 use std::time::Duration;
+use time::OffsetDateTime;
+use time::format_description::well_known::Rfc3339;
 
 /// Maximum bytes in an event's type or key.
 const MAX_TEXT: usize = 255;
@@ -37,7 +40,7 @@ pub struct Published {
 impl Published {
     /// # Errors
     /// Names the member that cannot be used.
-    pub fn into_event(self, source: &ReadySource) -> Result<NewEvent, Invalid> {
+    pub fn into_event(mut self, source: &ReadySource) -> Result<NewEvent, Invalid> {
         check_text("type", &self.event_type)?;
         if let Some(key) = &self.key {
             check_text("key", key)?;
@@ -46,8 +49,10 @@ impl Published {
             let (size, limit) = (self.body.len(), source.body_limit);
             return Err(format!("the event has {size} bytes, but this source takes at most {limit}").into());
         }
-        let headers = headers(&self.content_type, &self.headers)?;
-        let body_sha256 = Sha256::digest(&self.body).into();
+        let content_type = if source.envelope { "application/json" } else { &self.content_type };
+        let headers = headers(content_type, &self.headers)?;
+        // Duplicates are compared on the data, because their envelopes have different times.
+        let mut body_sha256 = Sha256::digest(&self.body).into();
         let dedupe = self.key.as_ref().map(|key| Dedupe::Ids(vec![key.clone(), self.event_type.clone()]));
         let (dedupe_key, window) = identity(
             dedupe.map(|dedupe| (dedupe, source.key_window())),
@@ -55,6 +60,10 @@ impl Published {
             &body_sha256,
             &self.event_id,
         );
+        if source.envelope {
+            self.body = self.in_envelope()?;
+            body_sha256 = Sha256::digest(&self.body).into();
+        }
         Ok(NewEvent {
             source: source.name.clone(),
             dedupe_key,
@@ -64,6 +73,7 @@ impl Published {
             delivery_id: self.key,
             event_type: Some(self.event_type),
             provider_timestamp: None,
+            verified_scheme: None,
             method: "POST".to_owned(),
             target: format!("/publish/{}", source.name).into_bytes(),
             headers: encode_headers(&headers),
@@ -72,6 +82,22 @@ impl Published {
             body: self.body,
             body_sha256,
         })
+    }
+
+    /// The structure that Standard Webhooks recommends ("Payload structure"). The data keeps its bytes.
+    fn in_envelope(&self) -> Result<Bytes, Invalid> {
+        let is_json =
+            std::str::from_utf8(&self.body).is_ok_and(|text| serde_json::from_str::<&RawValue>(text).is_ok());
+        if !is_json {
+            return Err("the data must be JSON, because the source has `envelope: true`".into());
+        }
+        let now = OffsetDateTime::now_utc();
+        let published = time::Duration::try_from(self.age).ok().and_then(|age| now.checked_sub(age));
+        let timestamp =
+            published.unwrap_or(now).truncate_to_millisecond().format(&Rfc3339).unwrap_or_default();
+        let start =
+            format!(r#"{{"type":{},"timestamp":"{timestamp}","data":"#, Value::from(&*self.event_type));
+        Ok([start.as_bytes(), &self.body, b"}"].concat().into())
     }
 }
 

@@ -256,7 +256,7 @@ impl Recovery {
             log::warn!(source = name, rejected, expired, abandoned; "some missing events are not recovered; to ask for them anyway, run `hooksctl sources recover {name}`");
             let details =
                 json!({"source": name, "rejected": rejected, "expired": expired, "abandoned": abandoned});
-            announce(session, &state, "recovery.skipped", details).await?;
+            self.announce(session, &state, "recovery.skipped", details).await?;
         }
         Ok(!dry)
     }
@@ -322,17 +322,28 @@ impl Recovery {
         session.run(store::FORGET, &[&name]).await?;
         if let Some(problem) = problem.filter(|problem| state.problem.as_deref() != Some(problem)) {
             log::error!(source = name; "cannot recover events: {problem}");
-            announce(session, state, "recovery.failed", json!({"source": name, "problem": problem})).await?;
+            self.announce(session, state, "recovery.failed", json!({"source": name, "problem": problem}))
+                .await?;
         }
         Ok(())
     }
-}
 
-/// Appends an event to `hooks.system`.
-async fn announce(session: &Session, state: &State, kind: &str, details: Value) -> Result<(), StoreError> {
-    session.row(store::ANNOUNCE, &[&state.source, &kind, &ids::event_id(state.now), &details]).await?;
-    notify_once(session, SYSTEM_SOURCE).await;
-    Ok(())
+    /// Appends an event to `hooks.system`.
+    async fn announce(
+        &self,
+        session: &Session,
+        state: &State,
+        kind: &str,
+        details: Value,
+    ) -> Result<(), StoreError> {
+        let public_url =
+            self.ingest.sources.get(&state.source).and_then(|source| source.settings.base_url.clone());
+        session
+            .row(store::ANNOUNCE, &[&state.source, &kind, &ids::event_id(state.now), &details, &public_url])
+            .await?;
+        notify_once(session, SYSTEM_SOURCE).await;
+        Ok(())
+    }
 }
 
 /// What an operator has to change so that the next run succeeds. `None` if it may succeed anyway.

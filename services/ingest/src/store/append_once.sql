@@ -52,10 +52,10 @@ moved as (
 ),
 stored as (
     insert into events (source, sequence, received_at, event_id, dedupe_key, delivery_id, event_type,
-        provider_timestamp, method, target, headers, exact, remote_addr, body, body_sha256)
+        provider_timestamp, method, target, headers, exact, remote_addr, body, body_sha256, verified_scheme)
     select source, before + number, statement_timestamp(), $2[n], $3[n], ($5::text[])[n], ($6::text[])[n],
         ($7::timestamptz[])[n], ($8::text[])[n], ($9::bytea[])[n], ($10::bytea[])[n], ($11::bool[])[n], ($12::inet[])[n],
-        ($13::bytea[])[n], ($14::bytea[])[n]
+        ($13::bytea[])[n], ($14::bytea[])[n], ($15::bigint[])[n]
     from moved, unnest(places) with ordinality as i(n, number)
 )
 select h.places, m.before, true as is_new from heads h left join moved m using (source)

@@ -61,11 +61,16 @@ hooks_core::statements! {
     pub CAPTURE_SECRET = include_str!("capture_secret.sql");
     /// The sources to which the publish token with the hash $1 can publish.
     pub PUBLISH_SCOPES = "select publish_scopes($1) as scopes";
-    /// Every secret captured in a handshake.
-    pub CAPTURED_SECRETS =
-        "select source, sealed, renewable_until
-         from captured_secrets
-         order by source";
+    /// The encrypted secrets of all sources, and whether a subscription needs those for renewing signatures.
+    pub SOURCE_SECRETS =
+        "select source, captured, renewable_until, for_renewal, needed.source is not null as is_needed, now()
+         from source_secrets
+         full join (select distinct source from renewing_subscriptions) needed using (source)";
+    pub HAND_OVER = include_str!("hand_over.sql");
+    pub COUNT_REJECTIONS = include_str!("count_rejections.sql");
+    /// Nobody expects events of sources other than the configured ones, $1.
+    pub EXPECT_NO_OTHERS =
+        "update sources set expect_every = null where expect_every is not null and name <> all($1::text[])";
     // These statements run in the database of an outbox.
 
     pub MOVER_ROLE = include_str!("mover_role.sql");
@@ -102,7 +107,8 @@ hooks_core::statements! {
     pub REPORT_OUTBOX =
         "insert into outboxes (name, seen_at, problem)
          values ($1, now(), $2)
-         on conflict (name) do update set seen_at = excluded.seen_at, problem = excluded.problem
+         on conflict (name) do update set seen_at = excluded.seen_at, problem = excluded.problem,
+             healthy_at = case when excluded.problem is null then now() else outboxes.healthy_at end
          where outboxes.seen_at <= clock_timestamp() - make_interval(secs => $3)";
 }
 

@@ -63,5 +63,5 @@ hooks_core::statements! {
         "delete from recovery_asks
          where source = $1 and delivered_at < clock_timestamp() - interval '30 days'";
     /// Reports a problem of source $1 on `hooks.system`, as an event of type $2.
-    pub ANNOUNCE = "select append_system_event($1, $2, $3, $4) as number";
+    pub ANNOUNCE = "select append_system_event($1, $2, $3, $4, 1, $5) as number";
 }

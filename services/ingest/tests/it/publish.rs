@@ -10,6 +10,7 @@ const YAML: &str = "
 sources:
   billing: {verifier: publish, body_size_limit: 1KiB}
   other: {verifier: publish}
+  wrapped: {verifier: publish, envelope: true}
   plain: {verifier: standard_webhooks, secret: whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw}
 ";
 
@@ -21,7 +22,7 @@ async fn token(stage: &Stage, text: &str, kind: &str, scopes: &[&str]) {
 
 async fn stage() -> Stage {
     let stage = Stage::with(YAML).await;
-    token(&stage, TOKEN, "publish", &["billing", "plain", "gone"]).await;
+    token(&stage, TOKEN, "publish", &["billing", "plain", "gone", "wrapped"]).await;
     stage
 }
 
@@ -185,4 +186,19 @@ async fn known_token_does_not_wait_for_unknown_ones_and_can_be_revoked() {
     tokio::join!(flood, known);
     stage.db.execute("update tokens set revoked_at = now()", &[]).await;
     assert_eq!(publish(&stage, "billing", &[], event).await.status, 401);
+}
+
+#[tokio::test]
+async fn envelope_has_the_type_and_duplicates_are_compared_on_the_data() {
+    let stage = stage().await;
+    let body = r#"{"type": "order.\"placed", "key": "42", "data": {"id":  4.20}}"#;
+    lines(&publish(&stage, "wrapped", &[], body).await);
+    assert_eq!(lines(&publish(&stage, "wrapped", &[], body).await)[0]["duplicate"], true);
+    let row = stage
+        .db
+        .query_one("select convert_from(body, 'UTF8'), body_sha256 = sha256(body) from events", &[])
+        .await;
+    let stored: &str = row.get(0);
+    assert!(stored.starts_with(r#"{"type":"order.\"placed","timestamp":"20"#), "{stored}");
+    assert!(stored.ends_with(r#"Z","data":{"id":  4.20}}"#) && row.get::<_, bool>(1), "{stored}");
 }

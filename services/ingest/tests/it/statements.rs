@@ -54,6 +54,7 @@ async fn append(client: &Client, source: &str, window_seconds: i64, count: usize
                 &nobody,
                 &bytes,
                 &bytes,
+                &vec![None::<i64>; count],
             ],
         )
         .await

@@ -2,13 +2,12 @@
 
 use super::events::LAST;
 use super::paging;
-use super::push::how_to_resign;
+use super::push::old_signature;
 use crate::error::Error;
 use crate::http::{Answer, Call, Pairs};
 use crate::moment::Moment;
 use crate::ops::push::acting;
 use crate::ops::push::deliveries::{self, Filter};
-use crate::phrases::duration;
 use crate::schemes::MASK;
 use crate::store;
 use crate::store::deliveries::{Delivery, DeliveryFilter};
@@ -136,15 +135,10 @@ fn as_seen(call: &Call, mut detail: deliveries::Detail) -> deliveries::Detail {
             }
         }
     }
-    let scheme = call.state.schemes.get(&detail.delivery.source);
-    if let Some(preset) = scheme.and_then(|scheme| scheme.resigned_as.as_deref())
-        && let Some(age) = detail.stale_signature
-    {
-        detail.why.push_str(&format!(
-            " The receiver may have rejected the provider's signature, which was {} old. {}.",
-            duration(age.as_seconds_f64()),
-            how_to_resign(&detail.delivery.subscription_id, preset)
-        ));
+    if let Some(age) = detail.stale_signature {
+        let last = detail.attempt_history.iter().rfind(|attempt| !attempt.late);
+        detail.why =
+            format!("{} {}", detail.why, old_signature(age, last.and_then(|last| last.signature.as_deref())));
     }
     detail
 }
@@ -165,7 +159,7 @@ pub async fn cancel(call: Call) -> Result<Answer, Error> {
     Ok(Answer::no_content())
 }
 
-/// Which failed deliveries to replay. A delivery must match all conditions.
+/// Which deliveries to send now: failed ones, and pending ones that wait for a retry. A delivery must match all conditions.
 #[derive(Debug, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct BulkRetry {
@@ -179,12 +173,14 @@ pub struct BulkRetry {
     to: Option<String>,
     /// HTTP status of the last attempt.
     status: Option<i32>,
+    /// Only `failed` or only `pending` deliveries.
+    state: Option<String>,
     /// Only these deliveries, at most 1,000.
     ids: Option<Vec<String>>,
     /// Count the deliveries and change nothing.
     #[serde(default)]
     dry_run: bool,
-    /// Required to replay all failed deliveries without any other condition.
+    /// Required to retry all deliveries without any other condition.
     #[serde(default)]
     all: bool,
 }
@@ -194,6 +190,8 @@ pub struct BulkRetry {
 pub struct BulkPlan {
     /// Number of deliveries.
     pub count: i64,
+    /// How many of them are pending. The others have failed.
+    pub pending: i64,
     /// When the oldest of their events was received.
     pub oldest: Option<Moment>,
     /// When the newest of their events was received.
@@ -218,9 +216,12 @@ pub async fn bulk_retry(call: Call) -> Result<Answer, Error> {
         to: moment("to", input.to.as_deref())?,
         status: input.status,
         ids: input.ids,
+        state: input.state,
     };
     if filter == Filter::default() && !input.all && !input.dry_run {
-        return Err(Error::invalid("no filter given: add one, or set `all` to replay every failed delivery"));
+        return Err(Error::invalid(
+            "no filter given: add one, or set `all` to retry every failed or waiting delivery",
+        ));
     }
     if filter.ids.as_ref().is_some_and(|ids| ids.len() > MAX_IDS) {
         return Err(Error::invalid(format!("ids: at most {MAX_IDS}")));
@@ -230,6 +231,9 @@ pub async fn bulk_retry(call: Call) -> Result<Answer, Error> {
 
 /// Replays the matching deliveries, or only counts them.
 pub async fn run_retry(call: &Call, filter: &Filter, dry_run: bool) -> Result<BulkPlan, Error> {
+    if filter.state.as_deref().is_some_and(|state| !matches!(state, "failed" | "pending")) {
+        return Err(Error::invalid("state: must be failed or pending"));
+    }
     let db = acting(call).await?;
     let plan = match dry_run {
         true => deliveries::plan_retry(&db, filter).await?,
@@ -237,13 +241,14 @@ pub async fn run_retry(call: &Call, filter: &Filter, dry_run: bool) -> Result<Bu
     };
     Ok(BulkPlan {
         count: plan.count,
+        pending: plan.pending,
         oldest: plan.oldest.map(Moment),
         newest: plan.newest.map(Moment),
         dry_run,
     })
 }
 
-/// Which pending deliveries to cancel.
+/// Which pending deliveries to cancel. Without `from` and `to`, this includes the events that the subscription has not reached yet.
 #[derive(Debug, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct BulkCancel {
@@ -260,7 +265,7 @@ pub struct BulkCancel {
 /// What a bulk cancellation did, or would do.
 #[derive(Debug, Serialize, ToSchema)]
 pub struct Cancelled {
-    /// Number of deliveries. With `dry_run`, 10001 means more than 10,000.
+    /// Number of deliveries. With `dry_run`, a number above 10,000 is a lower bound.
     cancelled: i64,
     dry_run: bool,
 }
@@ -272,11 +277,17 @@ pub async fn bulk_cancel(call: Call) -> Result<Answer, Error> {
     }
     let (from, to) = (moment("from", input.from.as_deref())?, moment("to", input.to.as_deref())?);
     let db = acting(&call).await?;
-    let cancelled = match input.dry_run {
-        true => store::deliveries::plan_cancel(&db, &input.subscription, None, (from, to)).await?.count,
-        false => {
-            deliveries::cancel_where(&db, &call.who.label(), &input.subscription, None, (from, to)).await?
-        }
+    let (id, actor) = (&input.subscription, call.who.label());
+    // The backlog comes first, so that no worker turns it into deliveries after these were cancelled.
+    let unreached = match (from.or(to), input.dry_run) {
+        (Some(_), _) => 0,
+        (None, true) => deliveries::backlog(&db, id).await?,
+        (None, false) => deliveries::cancel_backlog(&db, &actor, id).await?,
     };
+    let cancelled = unreached
+        + match input.dry_run {
+            true => store::deliveries::plan_cancel(&db, id, None, (from, to)).await?.count,
+            false => deliveries::cancel_where(&db, &actor, id, None, (from, to)).await?,
+        };
     Ok(Answer::json(200, &Cancelled { cancelled, dry_run: input.dry_run }))
 }

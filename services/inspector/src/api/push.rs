@@ -2,9 +2,11 @@
 
 use crate::error::Error;
 use crate::http::{Answer, Call};
-use crate::ops::push::event_replay::send_test;
 use crate::ops::push::subscriptions::{self, Subscription};
+use crate::ops::push::testing::{self, Test};
 use crate::ops::push::{acting, desk, secrets};
+use crate::phrases;
+use crate::schemes::Scheme;
 use hooks_core::ExposeSecret as _;
 use hooks_core::config::Source;
 use hooks_core::{Secret, name};
@@ -33,21 +35,42 @@ pub async fn notes(call: &Call, one: &Subscription) -> Result<Vec<String>, Error
                 .to_owned(),
         );
     }
-    let resigned_as = call.state.schemes.get(&one.source).and_then(|scheme| scheme.resigned_as.as_deref());
-    if let Some(preset) = resigned_as.filter(|_| one.settings.signing == "hooks") {
-        notes.push(format!(
-            "receivers that check the provider's own signature reject late events as too old; {}",
-            how_to_resign(&one.id, preset)
-        ));
-    }
+    notes.extend(late_events(call, one));
     Ok(notes)
 }
 
-/// Advice for receivers that reject late events because the provider's signature is too old.
-pub fn how_to_resign(id: &str, preset: &str) -> String {
-    format!(
-        "`hooksctl push update {id} --signing {preset}` signs each request anew, with the subscription's secret"
-    )
+/// Warns if a handler that checks the provider's signature will reject late events.
+fn late_events(call: &Call, one: &Subscription) -> Option<String> {
+    let scheme = call.state.schemes.get(&one.source).filter(|_| one.settings.signing == "hooks")?;
+    match one.renews_signatures {
+        Some(true) => not_renewable(call, &one.source),
+        Some(false) => Some(
+            "the provider's signature cannot be renewed, because ingest has not handed over the secret; check that ingest \
+             runs with this source and with HOOKS_SECRET_KEYS"
+                .to_owned(),
+        ),
+        None => not_renewable(call, &one.source).or_else(|| {
+            let is_off = !one.settings.resign || !call.state.config.sources.get(&one.source)?.resign;
+            (is_off && scheme.time_protected).then(|| format!("`resign` is off, so late events keep their old signature; {INSTEAD}"))
+        }),
+    }
+}
+
+const INSTEAD: &str = "let the handler check X-Hooks-Signature instead, or turn off its check of the time";
+
+/// Why the signatures of a source cannot be renewed, and what a handler must do instead.
+pub fn not_renewable(call: &Call, source: &str) -> Option<String> {
+    let why = call.state.schemes.get(source)?.not_renewable?;
+    Some(format!("late events of {source} keep the provider's old signature, because {why}; {INSTEAD}"))
+}
+
+/// Advice for a receiver that may have rejected a late event because of the provider's old signature. `signature` is that of
+/// the attempt.
+pub fn old_signature(age: time::Duration, signature: Option<&str>) -> String {
+    let age = phrases::duration(age.as_seconds_f64());
+    let advice = signature
+        .map_or_else(|| format!("It was not renewed: {INSTEAD}."), |why| phrases::signature(why).to_owned());
+    format!("The receiver may have rejected the provider's signature, which was {age} old. {advice}")
 }
 
 async fn view(call: &Call, one: Subscription) -> Result<Subscription, Error> {
@@ -290,11 +313,35 @@ pub async fn rotate_secret(call: Call) -> Result<Answer, Error> {
     Ok(Answer::json(200, &with_secret(&call, one, &secret).await?))
 }
 
-/// Queues a test event. `Location` is the path of its delivery.
+/// Asks for a test. `Location` is the path of its result.
 pub async fn test(call: Call) -> Result<Answer, Error> {
-    find(&call).await?;
-    let delivery = send_test(&*acting(&call).await?, &call.who.label(), call.param("id")).await?;
-    Ok(Answer::no_content()
-        .with("Location", format!("/api/deliveries/{delivery}"))
-        .with("X-Hooks-Push-Id", delivery))
+    let one = find(&call).await?;
+    let test = testing::request(&*acting(&call).await?, &call.who.label(), &one.id).await?;
+    Ok(Answer::no_content().with("Location", format!("/api/push-subscriptions/{}/tests/{test}", one.id)))
+}
+
+/// A test with its result.
+#[derive(Debug, Serialize, ToSchema)]
+pub struct TestResult {
+    #[serde(flatten)]
+    pub test: Test,
+    /// Set if the request lacked a signature that the source's real events have.
+    pub note: Option<String>,
+}
+
+/// The test that the path names.
+pub async fn find_test(call: &Call, one: &Subscription) -> Result<TestResult, Error> {
+    let id = Some(call.param("test")).filter(|id| !id.contains('\0')).ok_or(Error::NotFound("test"))?;
+    let test = testing::show(&*call.session().await?, &one.id, id).await?.ok_or(Error::NotFound("test"))?;
+    let is_unsigned =
+        test.status.is_some() && !test.has_provider_signature && one.settings.signing == "hooks";
+    let signs = |scheme: &&Scheme| is_unsigned && (scheme.body_protected || scheme.time_protected);
+    let note = call.state.schemes.get(&one.source).filter(signs).filter(|_| !call.state.is_published(&one.source)).map(|_| {
+        "A test does not have the provider's signature, so a handler that checks that signature will reject it.".to_owned()
+    });
+    Ok(TestResult { test, note })
+}
+
+pub async fn show_test(call: Call) -> Result<Answer, Error> {
+    Ok(Answer::json(200, &find_test(&call, &find(&call).await?).await?))
 }

@@ -37,6 +37,8 @@ pub struct Standing {
     median_ms: Option<f64>,
     /// 95th percentile of their durations.
     slow_ms: Option<f64>,
+    /// In an ordered subscription: the id of the delivery that holds up all others.
+    blocked_by: Option<String>,
 }
 
 /// The status of these subscriptions, in numbers and in words.
@@ -71,6 +73,7 @@ pub async fn show(call: Call) -> Result<Answer, Error> {
         succeeded: stands.succeeded,
         median_ms: stands.median_ms,
         slow_ms: stands.slow_ms,
+        blocked_by: stands.blocked_by,
         id: one.id,
     };
     Ok(Answer::json(200, &view))

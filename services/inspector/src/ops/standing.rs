@@ -1,7 +1,7 @@
 //! Explains the status of a push subscription.
 
 use crate::ops::push::subscriptions::Subscription;
-use crate::phrases::{counted, duration, grouped, not_responding};
+use crate::phrases::{counted, duration, grouped, status_text};
 use crate::store::standing::Standing;
 use time::OffsetDateTime;
 
@@ -18,6 +18,27 @@ pub fn cause(by: Option<&str>, reason: Option<&str>) -> String {
         None => String::new(),
     };
     by + &reason
+}
+
+/// Since when every try has failed, and why the last one did.
+fn failing(one: &Subscription, since: time::Duration) -> String {
+    let cause = match (one.last_status, &one.last_error) {
+        (Some(status), _) => format!(": the receiver answers {}", status_text(status)),
+        (None, Some(error)) => format!(": {}", error.trim_end_matches('.')),
+        (None, None) => String::new(),
+    };
+    format!("Failing for {}{cause}.", duration(since.as_seconds_f64().max(1.0).floor()))
+}
+
+fn next_try(one: &Subscription, standing: &Standing, now: OffsetDateTime) -> String {
+    let probe = one.probe_at.map_or(0.0, |at| (at - now).as_seconds_f64());
+    let order = if one.settings.ordered { " Later events wait for it, to keep the order." } else { "" };
+    match probe.max(-standing.due_seconds.unwrap_or_default()) {
+        wait if wait > 0.0 && standing.busy == 0 => {
+            format!(" Next attempt in {}.{order}", duration(wait.ceil()))
+        }
+        _ => String::new(),
+    }
 }
 
 /// Describes what the subscription is doing or what holds it up. `workers` is the number of running push-workers.
@@ -45,14 +66,16 @@ pub fn why(one: &Subscription, standing: &Standing, workers: usize, now: OffsetD
             n => format!("{} deliveries failed. All others are up to date.", grouped(n)),
         };
     }
+    let failing = one.failing_since.filter(|_| one.open > 0).map(|since| failing(one, now - since));
     if workers == 0 {
-        return format!("No push-worker is running.{backlog}");
+        let cause = failing.map(|words| words + " ").unwrap_or_default();
+        return format!("{cause}No push-worker is running.{backlog}");
     }
     if one.open == 0 && one.settings.r#where.is_some() {
         return format!("Applying its filter to {}.", counted(one.behind, "event"));
     }
-    if let Some(at) = one.probe_at.filter(|at| *at > now) {
-        return not_responding(one.consecutive_failures, at - now);
+    if let Some(cause) = failing {
+        return format!("{cause}{backlog}{}", next_try(one, standing, now));
     }
     let sending = format!("Sending, {} in progress", counted(standing.busy, "request"));
     match standing.due_seconds {
@@ -106,6 +129,9 @@ mod tests {
             consecutive_failures: 0,
             probe_at: None,
             failing_since: None,
+            last_status: None,
+            last_error: None,
+            renews_signatures: None,
         }
     }
 
@@ -130,9 +156,15 @@ mod tests {
         };
         assert_eq!(told(&gone, &idle), "Disabled: the receiver answered 410 Gone.");
         assert_eq!(why(&one, &idle, 0, now), "No push-worker is running. 3 deliveries are pending.");
-        let silent =
-            Subscription { consecutive_failures: 5, probe_at: Some(now + Duration::MINUTE), ..one.clone() };
-        assert_eq!(told(&silent, &idle), "Not responding (5 failures in a row). Next try in 60 s.");
+        let failing = Subscription {
+            failing_since: Some(now - Duration::minutes(14)),
+            last_status: Some(502),
+            ..one.clone()
+        };
+        let cause = "Failing for 14 min: the receiver answers 502 Bad Gateway. 3 deliveries are pending.";
+        assert_eq!(told(&failing, &idle), cause);
+        let silent = Subscription { probe_at: Some(now + Duration::MINUTE), ..failing };
+        assert_eq!(told(&silent, &idle), format!("{cause} Next attempt in 60 s."));
         assert!(told(&one, &Standing { busy: 2, ..idle.clone() }).contains("the limit of this subscription"));
         let later = Standing { due_seconds: Some(-9.5), ..idle.clone() };
         assert_eq!(told(&one, &later), "Retrying. Next attempt in 10 s.");

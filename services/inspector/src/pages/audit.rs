@@ -141,7 +141,7 @@ fn phrase(event: &AuditEvent, rejected: bool) -> String {
         "push.active" => "resumed",
         "push.disabled" => "disabled",
         "push.rotate_secret" => "rotated the secret of",
-        "push.test" => "sent a test event to",
+        "push.test" => "sent a test to",
         "delivery.retry" => "retried the delivery of",
         "delivery.cancel" => "cancelled the delivery of",
         "delivery.retry_many" => return format!("retried {}", counted(event.affected, "delivery")),

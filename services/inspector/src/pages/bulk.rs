@@ -37,6 +37,7 @@ fn filter_of(query: &Pairs) -> Result<Filter, Error> {
         to: query.moment("to")?,
         status: query.number("status", 100, 999)?.map(|status| status as i32),
         ids: None,
+        state: query.text("state")?,
     })
 }
 
@@ -44,13 +45,18 @@ fn done(word: &str, many: i64) -> Answer {
     Answer::see(format!("/deliveries?done={word}&n={many}"))
 }
 
-/// Shows which failed deliveries a retry would affect.
+/// Shows which deliveries a retry would affect.
 pub async fn plan_retry(call: Call) -> Result<Answer, Error> {
     let filter = filter_of(&call.query)?;
     let plan = run_retry(&call, &filter, true).await?;
+    let state = match plan.pending {
+        0 => filter.state.as_deref().unwrap_or("failed"),
+        pending if pending == plan.count => "pending",
+        _ => "failed or pending",
+    };
     let plan =
         Plan { count: plan.count, oldest: plan.oldest.map(|at| at.0), newest: plan.newest.map(|at| at.0) };
-    plan.page(&call, &filter, "/deliveries/retry", "Retry", "failed").await
+    plan.page(&call, &filter, "/deliveries/retry", "Retry", state).await
 }
 
 pub async fn retry(call: Call) -> Result<Answer, Error> {
@@ -80,7 +86,7 @@ async fn concerned(call: &Call, filter: &Filter) -> Result<Vec<Subscription>, Er
     if filter.status.is_some() {
         return Err(Error::invalid("status: pending deliveries cannot be cancelled by their last response"));
     }
-    // Test events belong to another source than their subscription, so the statements compare the source.
+    // A replay can go to a subscription of another source, so the statements compare the source.
     let mut all = visible(call, None).await?;
     all.retain(|one| filter.subscription.as_ref().is_none_or(|id| *id == one.id));
     Ok(all)
@@ -179,7 +185,7 @@ impl Plan {
                 @if let Some(at) = self.newest { dt { "Newest event" } dd { (full(at)) } }
             } }
             @if self.count > 0 {
-                p.faint { "Deliveries that " (if state == "failed" { "fail" } else { "are added" }) " in the meantime are included." }
+                p.faint { "Deliveries that " (if verb == "Retry" { "fail" } else { "are added" }) " in the meantime are included." }
                 form.buttons method="post" action=(path) {
                     (csrf(&call.who))
                     input type="hidden" name="all" value="1";
@@ -188,7 +194,7 @@ impl Plan {
                     a.button href=(list) { "Back" }
                 }
             } @else { p { "No deliveries match this filter. " a href=(list) { "Back" } } }
-            @if state == "failed" { (by_status(call, filter)) }
+            @if verb == "Retry" { (by_status(call, filter)) }
         };
         Ok(detail(call, ("Deliveries", &list), &format!("{verb} deliveries"), content))
     }
@@ -200,6 +206,7 @@ fn fields(filter: &Filter) -> Markup {
     let all = [
         ("subscription", filter.subscription.clone()),
         ("source", filter.source.clone()),
+        ("state", filter.state.clone()),
         ("status", filter.status.map(|status| status.to_string())),
         ("from", text(filter.from)),
         ("to", text(filter.to)),

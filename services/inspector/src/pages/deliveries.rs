@@ -75,11 +75,15 @@ fn bulk_link(call: &Call, subscriptions: &[Subscription]) -> Markup {
     let dated = ["last", "from", "to"].iter().any(|name| query.has(name));
     // Without a period, the number is known.
     let many = if dated { String::new() } else { format!(" {}", count(failed, COUNTED)) };
+    let retry_failed = format!("/deliveries/retry?{}", query.with("state", Some("failed")));
     html! { p.bulk { @match query.get("state") {
-        None | Some("failed") if failed == 1 && !dated => a.button href=(format!("/deliveries/retry?{query}")) { "Retry the failed delivery" },
+        None | Some("failed") if failed == 1 && !dated => a.button href=(retry_failed) { "Retry the failed delivery" },
         Some("failed") if failed > 0 => a.button href=(format!("/deliveries/retry?{query}")) { "Retry all" (many) " that match this filter" },
-        None if failed > 0 => a.button href=(format!("/deliveries/retry?{query}")) { "Retry all" (many) " failed deliveries" },
-        Some("pending") => a.button href=(format!("/deliveries/cancel?{query}")) { "Cancel all that match this filter" },
+        None if failed > 0 => a.button href=(retry_failed) { "Retry all" (many) " failed deliveries" },
+        Some("pending") => {
+            a.button href=(format!("/deliveries/retry?{query}")) { "Send all that match this filter now" } " "
+            a.button href=(format!("/deliveries/cancel?{query}")) { "Cancel all that match this filter" }
+        },
         _ => {},
     } } }
 }

@@ -3,7 +3,7 @@
 use super::fields::copyable;
 use super::layout::detail;
 use super::links::{EVENT_FILTERS, path_of};
-use super::outcome::{response, status};
+use super::outcome::response;
 use super::result;
 use super::words::{Tone, badge, exact, full, full_or, sign, took, when};
 use crate::api::deliveries::find;
@@ -11,7 +11,7 @@ use crate::error::Error;
 use crate::http::{Answer, Call, encode};
 use crate::ops::push::acting;
 use crate::ops::push::deliveries::{self, Detail};
-use crate::phrases::counted;
+use crate::phrases::{counted, signature, status_text};
 use crate::store::deliveries::Attempt;
 use maud::{Markup, html};
 
@@ -57,9 +57,10 @@ fn row(attempt: &Attempt) -> Markup {
         td { (exact(attempt.started_at)) }
         td.wrap {
             (sign(if good { Tone::Good } else { Tone::Bad })) " "
-            @match attempt.status { Some(code) => (status(code)), None => { "It " (said) } }
+            @match attempt.status { Some(code) => (status_text(code)), None => { "It " (said) } }
             @if attempt.late { span.faint { ", late: another worker had taken over" } }
             @if let Some(error) = attempt.error.as_ref().filter(|_| attempt.status.is_none()) { small { (error) } }
+            @if let Some(stored) = &attempt.signature { small { (signature(stored)) } }
             @if let Some(response) = &attempt.response { pre.small tabindex="0" { (response.0) } }
         }
         td.num { (took(attempt.duration_ms)) }

@@ -198,7 +198,7 @@ fn notice(call: &Call) -> Markup {
             "paused" => "Paused. New events wait until you resume it.",
             "resumed" => "Resumed.",
             "deleted" => "Deleted. Its pending deliveries are cancelled.",
-            "tested" => "Test event sent. This is its delivery.",
+            "sending" => "The backlog is being sent.",
             "revoked" => "Revoked.",
             "changed" => "Saved.",
             "ended" => "Signed out.",

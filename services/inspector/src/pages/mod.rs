@@ -103,6 +103,8 @@ fn operating() -> Vec<Route> {
         route!(Post "/push/{id}/pause" Admin push::pause),
         route!(Post "/push/{id}/resume" Admin push::resume),
         route!(Post "/push/{id}/test" Admin push::test),
+        route!(Get "/push/{id}/tests/{test}" Admin push::show_test),
+        route!(Post "/push/{id}/send-backlog" Admin push::send_backlog),
         route!(Post "/push/{id}/rotate-secret" Admin push::rotate),
         route!(Post "/push/{id}/delete" Admin push::delete),
         route!(Get "/tokens" Admin tokens::list),

@@ -33,15 +33,6 @@ pub fn response(status: Option<i32>, outcome: Option<&str>, error: Option<&str>)
     Some(said.to_owned())
 }
 
-/// The status with its name, such as `503 Service Unavailable`.
-pub fn status(status: i32) -> String {
-    let known = u16::try_from(status).ok().and_then(|code| actix_web::http::StatusCode::from_u16(code).ok());
-    match known.and_then(|code| code.canonical_reason()) {
-        Some(reason) => format!("{status} {reason}"),
-        None => status.to_string(),
-    }
-}
-
 /// The deliveries of an event in a list: the worst state, and why.
 pub fn of_event(push: &PushState) -> Markup {
     let said = response(push.last_status, push.last_outcome.as_deref(), push.last_error.as_deref());
@@ -113,6 +104,6 @@ mod tests {
 
     #[test]
     fn status_has_its_name() {
-        assert_eq!([503, 599].map(status), ["503 Service Unavailable", "599"]);
+        assert_eq!([503, 599].map(crate::phrases::status_text), ["503 Service Unavailable", "599"]);
     }
 }

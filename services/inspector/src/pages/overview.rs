@@ -2,11 +2,10 @@
 
 use super::first_run;
 use super::layout::{finding, page_with, sentence};
-use super::outcome::response;
 use super::plot::{self, Span, Unit};
 use super::rejected::stored;
 use super::sources::provider;
-use super::standing::{Board, Row, is_retrying, needs_attention};
+use super::standing::{Board, Row, Trouble, is_failing, trouble as trouble_of};
 use super::words::{Tone, badge, count, duration, grouped, status, when, when_or};
 use crate::api::overview::{self, Overview};
 use crate::api::push::visible as visible_subscriptions;
@@ -40,6 +39,8 @@ struct Status {
     received: HashMap<String, i64>,
     rejected: Vec<Recent>,
     board: Board,
+    /// Whether there are subscriptions, but none for the relay's own events.
+    lacks_alerts: bool,
 }
 
 pub async fn show(call: Call) -> Result<Answer, Error> {
@@ -53,13 +54,16 @@ pub async fn show(call: Call) -> Result<Answer, Error> {
     let (name, length) = if day { ("day", Duration::DAY) } else { ("hour", Duration::HOUR) };
     let span = Span::last(length);
     let overview = overview::read(&call).await?;
-    let board = Board::of(&call, visible_subscriptions(&call, None).await?).await?;
+    let subscriptions = visible_subscriptions(&call, None).await?;
+    let lacks_alerts =
+        !subscriptions.is_empty() && subscriptions.iter().all(|one| one.source != SYSTEM_SOURCE);
+    let board = Board::of(&call, subscriptions).await?;
     let db = call.session().await?;
     let received = received(&db, &store::sources::heads(&db).await?, span.from).await?;
     let rejected =
         if call.who.is_admin() { store::rejected::recent(&db, span.from).await? } else { Vec::new() };
     drop(db);
-    let now = Status { span: name, overview, sources, received, rejected, board };
+    let now = Status { span: name, overview, sources, received, rejected, board, lacks_alerts };
     let content = html! {
         section id="status" data-fresh="15" {
             (now.findings(&call).await?)
@@ -94,27 +98,35 @@ impl Status {
 
     /// What needs attention, or one line that says that nothing does.
     async fn findings(&self, call: &Call) -> Result<Markup, Error> {
-        let mut trouble = self.service_trouble();
+        let mut trouble = Vec::new();
+        for row in self.board.rows.iter().filter(|row| trouble_of(&row.one).is_some()) {
+            // The last response takes a query, so only the visible lines have it.
+            let detailed = trouble.len() < MOST_FINDINGS;
+            trouble.push(subscription_trouble(call, row, detailed).await?);
+        }
+        let failed =
+            self.board.rows.iter().filter(|row| trouble_of(&row.one) == Some(Trouble::Failed)).count();
+        // A missing service may be why receivers get nothing, so it must not be folded away behind them.
+        let at = failed.min(MOST_FINDINGS - 1);
+        trouble.splice(at..at, self.service_trouble());
         if call.who.is_admin() {
             let outboxes: Vec<&String> = call.state.config.outboxes.keys().collect();
             let problems = store::sources::ingest_problems(&*call.session().await?, &outboxes).await?;
             trouble.extend(problems.iter().map(ingest_trouble));
         }
-        for row in self.board.rows.iter().filter(|row| needs_attention(&row.one)) {
-            // The last response takes a query, so only the visible lines have it.
-            let detailed = trouble.len() < MOST_FINDINGS;
-            trouble.push(subscription_trouble(call, row, detailed).await?);
-        }
         trouble.extend(self.rejected.iter().map(|recent| self.rejected_trouble(recent)));
-        let resting = self.board.rows.iter().filter(|row| row.one.state == "paused");
+        let resting = self.board.rows.iter().filter(|row| row.one.state == "paused" && row.one.failed == 0);
         let paused: Vec<Markup> = resting.map(paused).collect();
         let many = trouble.len();
         let (first, rest) = trouble.split_at(many.min(MOST_FINDINGS));
         Ok(html! { ul.findings.named {
             @if many == 0 { (self.all_is_well(paused.len())) }
             @else { li { h2 { (counted(many as i64, "thing")) @if many == 1 { " needs attention" } @else { " need attention" } } } }
-            @for one in first.iter().chain(&paused) { (one) }
+            @for one in first { (one) }
             @if !rest.is_empty() { li { details { summary { "and " (rest.len()) " more" } ul.findings { @for one in rest { (one) } } } } }
+            @for one in &paused { (one) }
+        } @if self.lacks_alerts && call.who.is_admin() {
+            p.hint { "Nobody is told when a receiver fails. " a href="/push?new=1&source=hooks.system" { "Send alerts to a chat or another URL" } "." }
         } })
     }
 
@@ -220,7 +232,7 @@ impl Status {
                     @for row in rows.iter().take(MOST_ROWS) { tr {
                         td.lead { a href=(row.path()) { (row.one.settings.name) } }
                         td { (row.one.source) }
-                        td.wrap { (status(row.tone, &row.why)) }
+                        td.wrap { (status(row.tone, row.words())) }
                     } }
                     @if rows.is_empty() { tr { td.none colspan="3" { (super::push::none(call)) } } }
                 }
@@ -276,31 +288,19 @@ fn ingest_trouble(one: &IngestProblem) -> Markup {
 async fn subscription_trouble(call: &Call, row: &Row, detailed: bool) -> Result<Markup, Error> {
     let one = &row.one;
     let name = html! { strong { a href=(row.path()) { (one.settings.name) } } " " };
-    if one.state != "active" || one.probe_at.is_some() || !detailed {
+    if one.state != "active" || one.failed == 0 || !detailed {
         let review = html! { a.button href=(row.path()) { "Review" } };
-        return Ok(finding(row.tone, html! { (name) (row.why) }, review));
+        let failed = html! { @if one.failed > 0 && row.pending() > 0 { (counted(one.failed, "delivery")) " failed. " } };
+        return Ok(finding(row.tone, html! { (name) (failed) (row.words()) }, review));
     }
-    let state = if is_retrying(one) { "pending" } else { "failed" };
     let filter = DeliveryFilter {
         subscription: Some((&one.id, &one.source)),
-        state: Some(state),
-        // The newest ones may not have been sent yet.
-        limit: 20,
+        state: Some("failed"),
+        limit: 1,
         ..DeliveryFilter::default()
     };
-    let newest = store::deliveries::page(&*call.session().await?, &filter).await?.rows;
-    let newest = newest.into_iter().find(|delivery| delivery.last_outcome.is_some());
-    let review = html! { a.button href=(row.deliveries(state)) { "Review" } };
-    if is_retrying(one) {
-        let said = newest.and_then(|last| {
-            response(last.last_status, last.last_outcome.as_deref(), last.last_error.as_deref())
-        });
-        let words = html! {
-            (name) "Requests are failing, with " (counted(row.pending(), "delivery")) " pending."
-            @if let Some(said) = said { " It " (said) "." }
-        };
-        return Ok(finding(row.tone, words, review));
-    }
+    let newest = store::deliveries::page(&*call.session().await?, &filter).await?.rows.pop();
+    let review = html! { a.button href=(row.deliveries("failed")) { "Review" } };
     let words = html! {
         (name)
         (counted(one.failed, "delivery")) " failed."
@@ -311,6 +311,7 @@ async fn subscription_trouble(call: &Call, row: &Row, detailed: bool) -> Result<
                 (None, None) => {},
             }
         }
+        @if is_failing(one) { " " (row.words()) }
     };
     Ok(finding(Tone::Bad, words, review))
 }

@@ -1,15 +1,21 @@
 //! Push subscriptions: the list, creating one, and actions on one.
 
-use super::fields::{SIGNATURE_HINT, SIGNING, copyable, field, filter_field, read_filter, select};
-use super::layout::{complaint, csrf, detail, page_with, sentence};
+use super::fields::{SIGNATURE_HINT, SIGNING, button, copyable, field, filter_field, read_filter, select};
+use super::layout::{complaint, csrf, detail, finding, page_with, sentence};
 use super::links::SUBSCRIPTIONS;
 use super::standing::Board;
-use crate::api::push::{find, make, notes, read_wish, reason_of, rotate as rotate_secret, visible};
+use super::words::{Tone, took};
+use crate::api::push::{
+    TestResult, find, find_test, make, not_renewable, notes, read_wish, reason_of, rotate as rotate_secret,
+    visible,
+};
 use crate::error::Error;
 use crate::http::{Answer, Call, Pairs, encode};
 use crate::ops::push::acting;
-use crate::ops::push::event_replay::send_test;
+use crate::ops::push::deliveries::{self, Filter};
 use crate::ops::push::subscriptions::{self, Subscription};
+use crate::ops::push::testing;
+use crate::phrases::status_text;
 use hooks_core::ExposeSecret as _;
 use hooks_core::Secret;
 use maud::{Markup, html};
@@ -51,6 +57,7 @@ fn create_form(call: &Call, given: &Pairs, error: Option<&Error>) -> Markup {
             (filter_field(value("where")))
             (select("start", "Start with", "", &starts, value("start")))
             (select("signing", "Signature", SIGNATURE_HINT, &[&[("", "Default of the source")], &SIGNING[..]].concat(), value("signing")))
+            @for (source, _) in &names { @if let Some(note) = not_renewable(call, source) { p.faint { (sentence(&note)) } } }
             div.buttons { button.first { "Create subscription" } a.button href="/push" { "Cancel" } }
         }
     }
@@ -91,7 +98,7 @@ async fn secret_page(call: &Call, one: &Subscription, secret: &Secret) -> Result
             @for note in notes { p.faint { (sentence(&note)) } }
         }
         div.buttons {
-            form.inline method="post" action=(format!("/push/{}/test", one.id)) { (csrf(&call.who)) button.first { "Send test event" } }
+            form.inline method="post" action=(format!("/push/{}/test", one.id)) { (csrf(&call.who)) button.first { "Send test" } }
             a.button href=(format!("/push/{}", one.id)) { "View subscription" }
         }
     };
@@ -119,8 +126,45 @@ pub async fn resume(call: Call) -> Result<Answer, Error> {
 
 pub async fn test(call: Call) -> Result<Answer, Error> {
     find(&call).await?;
-    let delivery = send_test(&*acting(&call).await?, &call.who.label(), call.param("id")).await?;
-    Ok(Answer::see(format!("/deliveries/{}?done=tested", encode(&delivery))))
+    let test = testing::request(&*acting(&call).await?, &call.who.label(), call.param("id")).await?;
+    Ok(Answer::see(format!("/push/{}/tests/{test}", encode(call.param("id")))))
+}
+
+pub async fn show_test(call: Call) -> Result<Answer, Error> {
+    let one = find(&call).await?;
+    let TestResult { test, note } = find_test(&call, &one).await?;
+    let (tone, result) = match (test.state.as_str(), test.status) {
+        ("pending", _) => (Tone::Busy, "Waiting for a push-worker.".to_owned()),
+        ("sending", _) => (Tone::Busy, "Sending.".to_owned()),
+        ("expired", _) => (Tone::Bad, "No push-worker sent the test. Check that one is running.".to_owned()),
+        (_, Some(status)) => (
+            if test.error.is_none() { Tone::Good } else { Tone::Bad },
+            format!(
+                "The receiver answered {} in {}.",
+                status_text(status),
+                took(test.duration_ms.unwrap_or_default())
+            ),
+        ),
+        (_, None) => (Tone::Bad, sentence(test.error.as_deref().unwrap_or_default())),
+    };
+    let again = button(&call, &format!("/push/{}/test", one.id), "Send another test", "", None);
+    let content = html! {
+        section id="result" data-fresh=(if matches!(tone, Tone::Busy) { 1 } else { 15 }) aria-label="Result" {
+            ul.findings { (finding(tone, html! { strong { (result) } @if let Some(note) = &note { " " (note) } }, again)) }
+            @if let Some(response) = &test.response { pre.small tabindex="0" { (response.0) } }
+        }
+        p.faint { "A test is one request with the type hooks.test. It is not retried, and does not affect other deliveries." }
+        div.buttons { a.button href=(format!("/push/{}", one.id)) { "View subscription" } }
+    };
+    Ok(detail(&call, SUBSCRIPTIONS, &format!("Test of {}", one.settings.name), content))
+}
+
+pub async fn send_backlog(call: Call) -> Result<Answer, Error> {
+    let one = find(&call).await?;
+    let waiting =
+        Filter { subscription: Some(one.id), state: Some("pending".to_owned()), ..Filter::default() };
+    deliveries::retry_where(&*acting(&call).await?, &call.who.label(), &waiting).await?;
+    Ok(back(&call, "sending"))
 }
 
 pub async fn rotate(call: Call) -> Result<Answer, Error> {

@@ -4,6 +4,7 @@ use super::fields::button;
 use super::layout::{csrf, finding};
 use super::links::{EVENT_FILTERS, path_of};
 use super::outcome::{response, tone};
+use super::standing::blocker;
 use super::story::Story;
 use super::words::{Tone, took};
 use crate::http::{Call, encode};
@@ -32,13 +33,13 @@ pub fn show(call: &Call, story: &Story) -> Markup {
         .iter()
         .filter(|detail| matches!(tone(&detail.delivery.state), Tone::Bad | Tone::Busy))
         .count();
-    for (one, why) in story.ahead.iter().rev() {
+    for (one, (standing, why)) in story.ahead.iter().rev() {
         let name = html! { a href=(format!("/push/{}", one.id)) { (one.settings.name) } };
         lines.insert(
             open,
             finding(
                 Tone::Busy,
-                html! { strong { "Pending for " (name) "." } " " (why) },
+                html! { strong { "Pending for " (name) "." } " " (why) (blocker(one, standing)) },
                 send_now(call, story, one),
             ),
         );
@@ -99,6 +100,7 @@ pub fn line(call: &Call, detail: &Detail, is_first: bool) -> Markup {
             @else { strong { "Pending for " (name) "." } }
             @if let Some(said) = said { " It " (said) "." }
             " " (detail.why)
+            @if let Some(id) = &detail.surroundings.blocked_by { " " a href=(format!("/deliveries/{id}")) { "See the delivery that blocks it" } "." }
             @if state == "failed" && one.subscription_state != "active" { " The subscription is " (one.subscription_state) "." }
         }
     } };

@@ -1,6 +1,6 @@
 //! The status of push subscriptions: one in tiles, many in a table.
 
-use super::fields::filter_text;
+use super::fields::{button, filter_text};
 use super::layout::finding;
 use super::words::{Tone, count, duration, percent, status};
 use crate::api::push::shown_url;
@@ -40,23 +40,57 @@ pub struct Board {
     hidden: usize,
 }
 
-/// Whether somebody should look at a subscription.
-pub fn needs_attention(one: &Subscription) -> bool {
-    one.state == "disabled"
-        || one.state == "active" && one.probe_at.is_some()
-        || one.failed > 0
-        || is_retrying(one)
+/// Why somebody should look at a subscription. The most urgent comes first.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Trouble {
+    /// Deliveries have failed for good.
+    Failed,
+    Disabled,
+    /// The receiver fails, but nothing was given up yet. That can last for days.
+    Failing,
 }
 
-/// Whether the receiver fails, but nothing was given up yet. That can last for days.
-pub fn is_retrying(one: &Subscription) -> bool {
-    let is_failing = one.state == "active" && one.failing_since.is_some() && one.open > 0;
-    is_failing && one.probe_at.is_none() && one.failed == 0
+pub fn trouble(one: &Subscription) -> Option<Trouble> {
+    match one.state.as_str() {
+        _ if one.failed > 0 => Some(Trouble::Failed),
+        "disabled" => Some(Trouble::Disabled),
+        _ => is_failing(one).then_some(Trouble::Failing),
+    }
+}
+
+pub fn is_failing(one: &Subscription) -> bool {
+    one.state == "active" && one.failing_since.is_some() && one.open > 0
+}
+
+/// Links to the delivery that holds up an ordered subscription, if there is one.
+pub fn blocker(one: &Subscription, standing: &Standing) -> Markup {
+    html! { @if let Some((id, sequence)) = standing.blocked_by.as_ref().zip(standing.blocked_by_sequence) {
+        " Blocked by " a href=(format!("/deliveries/{id}")) { (one.source) " #" (sequence) } "."
+    } }
+}
+
+/// What an operator can do about a failing receiver.
+fn next_step(status: Option<i32>) -> &'static str {
+    match status {
+        Some(300..400) => "Redirects are not followed: change the URL to where they lead.",
+        Some(400 | 401 | 403) => "Check the secret with which the receiver verifies signatures.",
+        Some(404 | 405) => "Check the path of the URL.",
+        Some(429) => "Set a rate limit.",
+        Some(_) => "Look at the receiver's log.",
+        None => "Check the URL, and that the receiver runs.",
+    }
 }
 
 fn tone(one: &Subscription, workers: usize) -> Tone {
+    // A few failures are normal. From this time on, the relay reports them as `subscription.failing`.
+    let is_outage =
+        one.failing_since.is_some_and(|since| OffsetDateTime::now_utc() - since > time::Duration::minutes(5));
     match one.state.as_str() {
-        _ if needs_attention(one) && !is_retrying(one) => Tone::Bad,
+        _ if trouble(one)
+            .is_some_and(|why| why != Trouble::Failing || is_outage || one.probe_at.is_some()) =>
+        {
+            Tone::Bad
+        }
         "active" if one.behind + one.open == 0 => Tone::Good,
         "active" if workers == 0 => Tone::Bad,
         "active" => Tone::Busy,
@@ -66,7 +100,9 @@ fn tone(one: &Subscription, workers: usize) -> Tone {
 
 impl Board {
     pub async fn of(call: &Call, mut all: Vec<Subscription>) -> Result<Self, Error> {
-        all.sort_by_key(|one| (!needs_attention(one), -(one.behind + one.open), one.settings.name.clone()));
+        all.sort_by_key(|one| {
+            (trouble(one).is_none(), trouble(one), -(one.behind + one.open), one.settings.name.clone())
+        });
         let hidden = all.len().saturating_sub(MOST);
         all.truncate(MOST);
         let ids: Vec<&str> = all.iter().map(|one| one.id.as_str()).collect();
@@ -91,7 +127,7 @@ impl Board {
                 @for row in &self.rows { tr {
                     td.lead { a href=(row.path()) { (row.one.settings.name) } small { (shown_url(&row.one.settings.url)) } }
                     td { (row.one.source) @if let Some(filter) = &row.one.settings.r#where { small { code { (filter_text(filter)) } } } }
-                    td.wrap { (status(row.tone, &row.why)) }
+                    td.wrap { (status(row.tone, row.words())) }
                     td.num data-l="failed" { @if row.one.failed > 0 { a.bad href=(row.deliveries("failed")) { (count(row.one.failed, COUNTED)) } } @else { "0" } }
                     td.num data-l="pending" { @if row.pending() > 0 { a href=(row.deliveries("pending")) { (count(row.pending(), i64::MAX)) } } @else { "0" } }
                 } }
@@ -102,8 +138,8 @@ impl Board {
     }
 
     /// The status of the first subscription in a sentence and in tiles.
-    pub fn tiles(&self) -> Markup {
-        html! { @if let Some(row) = self.rows.first() { (row.tiles()) } }
+    pub fn tiles(&self, call: &Call) -> Markup {
+        html! { @if let Some(row) = self.rows.first() { (row.tiles(call)) } }
     }
 }
 
@@ -120,12 +156,28 @@ impl Row {
         self.one.behind + self.one.open
     }
 
-    fn tiles(&self) -> Markup {
+    /// The status, with a link to what blocks the subscription.
+    pub fn words(&self) -> Markup {
+        html! { (self.why) (blocker(&self.one, &self.standing)) }
+    }
+
+    fn tiles(&self, call: &Call) -> Markup {
         let (one, standing) = (&self.one, &self.standing);
         let longest = standing.due_seconds.filter(|seconds| *seconds > 0.0);
-        let review = html! { @if one.failed > 0 { a.button href=(self.deliveries("failed")) { "Review" } } };
+        let is_waiting = one.state == "active"
+            && one.open > 0
+            && (is_failing(one) || longest.is_none() && standing.busy == 0);
+        let words = html! {
+            (self.words())
+            @if is_failing(one) { " " (next_step(one.last_status)) " Then send the backlog, or wait for the next attempt." }
+            @if one.failed > 0 { " Failed deliveries are not retried automatically." }
+        };
+        let buttons = html! {
+            @if is_waiting && call.who.is_admin() { (button(call, &format!("{}/send-backlog", self.path()), "Send backlog now", if is_failing(one) { "first" } else { "" }, None)) }
+            @if one.failed > 0 { a.button href=(self.deliveries("failed")) { "Review" } }
+        };
         html! {
-            ul.findings { (finding(self.tone, html! { (self.why) @if one.failed > 0 { " Failed deliveries are not retried automatically." } }, review)) }
+            ul.findings { (finding(self.tone, words, buttons)) }
             div.tiles {
                 a.tile href=(self.deliveries("pending")) { b { (count(self.pending(), i64::MAX)) } span { "Pending" } }
                 a class=(if one.failed > 0 { "tile bad" } else { "tile" }) href=(self.deliveries("failed")) { b { (count(one.failed, COUNTED)) } span { "Failed" } }

@@ -11,6 +11,7 @@ use crate::ops::push::subscriptions::{self, Subscription};
 use crate::store;
 use crate::store::audit::AuditRow;
 use crate::store::listeners::Listener;
+use crate::store::standing::Standing;
 use hooks_core::duplicates::Duplicates;
 use hooks_core::event::Event;
 use hooks_filter::Exclusion;
@@ -26,7 +27,7 @@ pub struct Story {
     pub body_bytes: i64,
     pub deliveries: Vec<Detail>,
     /// Subscriptions that have not reached the event yet, each with its status.
-    pub ahead: Vec<(Subscription, String)>,
+    pub ahead: Vec<(Subscription, (Standing, String))>,
     /// Subscriptions without a delivery whose filter excludes the event now, each with the condition that does.
     pub filtered: Vec<(Subscription, Exclusion)>,
     pub subscriptions: Vec<Subscription>,
@@ -66,7 +67,7 @@ impl Story {
         let behind = without.iter().filter(|one| one.cursor < sequence && !excluded.contains_key(&one.id));
         let behind: Vec<&Subscription> = behind.collect();
         let status = if behind.is_empty() { Vec::new() } else { status(&db, &behind).await? };
-        let ahead = behind.into_iter().cloned().zip(status.into_iter().map(|(_, why)| why)).collect();
+        let ahead = behind.into_iter().cloned().zip(status).collect();
         let filtered = without.iter().filter_map(|one| Some((one.clone(), excluded.remove(&one.id)?)));
         let filtered = filtered.collect();
         Ok(Self {

@@ -5,8 +5,9 @@ use super::fields::{
 };
 use super::layout::{complaint, csrf, detail_with, sentence};
 use super::links::SUBSCRIPTIONS;
+use super::outcome;
 use super::plot::{self, Span, Unit};
-use super::standing::Board;
+use super::standing::{Board, is_failing};
 use super::trial;
 use super::words::{full, grouped, when};
 use crate::api::push::shown_url;
@@ -19,6 +20,7 @@ use crate::ops::filter::{self, DEFAULT_EVENTS, Trial};
 use crate::ops::push::subscriptions::Subscription;
 use crate::ops::standing::cause;
 use crate::phrases::counted;
+use crate::store::deliveries::{Delivery, DeliveryFilter};
 use crate::store::{self, samples};
 use hooks_filter::Filter;
 use hooks_push::settings::Settings;
@@ -28,6 +30,8 @@ use time::Duration;
 
 /// Bytes of each response that "Record responses" stores, unless another number is set already.
 const RECORDED: i32 = 1_024;
+/// How many deliveries the page lists.
+const RECENT: i64 = 5;
 
 pub async fn show(call: Call) -> Result<Answer, Error> {
     let one = find(&call).await?;
@@ -46,6 +50,12 @@ async fn view(
     let recent = store::deliveries::latency(&db, &one.id, &one.source).await?;
     let pending = samples::read(&db, "owed", Some(&one.id), span.from).await?;
     let waiting = samples::read(&db, "oldest_due", Some(&one.id), span.from).await?;
+    let of_subscription = DeliveryFilter {
+        subscription: Some((&one.id, &one.source)),
+        limit: RECENT,
+        ..DeliveryFilter::default()
+    };
+    let newest = store::deliveries::page(&db, &of_subscription).await?.rows;
     drop(db);
     let points = |samples: Vec<samples::Sample>| -> Vec<Point> {
         samples.iter().map(|sample| Point { at: Moment(sample.at), value: sample.value }).collect()
@@ -54,7 +64,7 @@ async fn view(
     let notes = notes(call, one).await?;
     let editable = call.who.is_admin() && one.state != "deleted";
     let content = html! {
-        section id="status" data-fresh="5" { (board.tiles()) }
+        section id="status" data-fresh="5" { (board.tiles(call)) (recent_deliveries(&newest)) }
         div.columns { (facts(one, &notes)) (plot::attempts("Newest attempts", &recent)) }
         div.plots {
             (plot::line("Pending deliveries, last 24 hours", &points(pending), Unit::Number, span))
@@ -78,10 +88,25 @@ async fn view(
     Ok(detail_with(call, SUBSCRIPTIONS, &one.settings.name, actions, content))
 }
 
+fn recent_deliveries(rows: &[Delivery]) -> Markup {
+    html! { @if !rows.is_empty() {
+        h2 { "Recent deliveries" }
+        div.card.scroll { table.rows {
+            thead { tr { th { "Event" } th { "Result" } th.num { "Attempts" } th { "Received" } } }
+            tbody { @for row in rows { tr {
+                td.lead { a href=(format!("/deliveries/{}", row.id)) { (row.source) " #" (row.sequence) } }
+                td.wrap { (outcome::of_delivery(row)) }
+                td.num data-l="attempts" { (row.attempts) }
+                td { (when(row.received_at)) }
+            } } }
+        } }
+    } }
+}
+
 fn actions(call: &Call, one: &Subscription) -> Markup {
     let action = |name: &str| format!("/push/{}/{name}", one.id);
     html! {
-        (button(call, &action("test"), "Send test event", "", None))
+        (button(call, &action("test"), "Send test", "", None))
         @if one.state == "active" { (button(call, &action("pause"), "Pause", "", None)) }
         @else { (button(call, &action("resume"), "Resume", "first", None)) }
     }
@@ -141,13 +166,14 @@ fn settings_form(call: &Call, one: &Subscription, settings: &Settings) -> Markup
         (select("signing", "Signature", SIGNATURE_HINT, &signing, &settings.signing))
         div {
             (switch("record_response", &recorded.to_string(), "0", "Record responses", &format!("Stores the first {} bytes of each response and shows them with the attempt. Responses can contain personal data.", grouped(recorded.into())), settings.record_response > 0))
+            (switch("resign", "true", "false", "Renew the provider's signature", "Signs late events again as the provider does, where that is possible. Otherwise the provider's SDK rejects them as too old.", settings.resign))
             (switch("preserve_method", "true", "false", "Keep the HTTP method", "Otherwise every request is a POST.", settings.preserve_method))
             (switch("forward_credentials", "true", "false", "Forward credentials", "Also sends the Authorization and Cookie headers of the provider.", settings.forward_credentials))
             (switch("keep_proxy_headers", "true", "false", "Keep proxy headers", "Also sends X-Forwarded-For and the other headers that your proxies have added.", settings.keep_proxy_headers))
         }
-        // Resume is the main button of a subscription that is not active.
+        // The main button is Resume or "Send backlog now" if the subscription needs that.
         div.buttons {
-            button class=[(one.state == "active").then_some("first")] { "Save" }
+            button class=[(one.state == "active" && !is_failing(one)).then_some("first")] { "Save" }
             button formaction=(format!("/push/{}/try#settings", one.id)) { "Try filter on stored events" }
         }
     } }

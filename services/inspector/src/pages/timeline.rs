@@ -1,12 +1,12 @@
 //! What happened to an event, in order.
 
-use super::outcome::{response, status};
+use super::outcome::response;
 use super::story::Story;
 use super::words::{Tone, duration, sign, to_the_second, took, when};
 use crate::http::Call;
 use crate::moment::Moment;
 use crate::ops::push::deliveries::Detail;
-use crate::phrases::counted;
+use crate::phrases::{counted, status_text};
 use crate::store::audit::AuditRow;
 use crate::store::deliveries::Attempt;
 use maud::{Markup, html};
@@ -92,11 +92,11 @@ fn of_attempt(subscription: &str, attempt: &Attempt) -> Step {
         span title=[attempt.error.as_deref()] {
             (subscription) " "
             @match attempt.status {
-                Some(code) => (status(code)),
+                Some(code) => (status_text(code)),
                 None => (response(None, Some(&attempt.outcome), attempt.error.as_deref()).unwrap_or_default()),
             }
         }
-        span.faint { ", " (took(attempt.duration_ms)) @if attempt.late { ", late" } }
+        span.faint { ", " (took(attempt.duration_ms)) @if attempt.late { ", late" } @if attempt.signature.as_deref() == Some("renewed") { ", signature renewed" } }
         @if let Some(body) = &attempt.response { code.said title=(body.0) { (body.0) } }
     };
     Step { at: attempt.started_at, tone: Some(if good { Tone::Good } else { Tone::Bad }), what }

@@ -30,16 +30,16 @@ hooks_core::statements! {
              and ($4::timestamptz is null or received_at < $4) and ($6::text[] is null or source = any($6)) as wanted
          from deliveries where state = 'failed' and ($1::text is null or id < $1)
          order by id desc limit $5";
-    /// The deliveries of the event $2 of source $1. Test events on hooks.system go to the tested subscription.
+    /// The deliveries of the event $2 of source $1.
     OF_EVENT =
         "select d.id
          from push_subscriptions s
          join deliveries d on d.subscription_id = s.id and d.source = $1 and d.sequence = $2
-         where s.source = $1 or $1 = 'hooks.system'
+         where s.source = $1
          order by s.name, d.id";
     /// The newest 500 attempts of the deliveries $1, newest first.
     ATTEMPTS =
-        "select delivery_id, number, started_at, duration_ms, outcome, status, error, url, worker, late, response
+        "select delivery_id, number, started_at, duration_ms, outcome, status, error, url, worker, late, response, signature
          from attempts where delivery_id = any($1)
          order by number desc, delivery_id limit 500";
     LATENCY = include_str!("deliveries_latency.sql");
@@ -202,6 +202,9 @@ pub struct Attempt {
     /// The beginning of the response body, if the subscription stores it.
     #[schema(value_type = Option<String>)]
     pub response: Option<Text>,
+    /// Set if the provider's signature was too old: `renewed`, or why it was sent as it had arrived: `secret_missing` (ingest
+    /// had not handed over the secret) or `secret_unreadable` (the push-worker has other keys than ingest).
+    pub signature: Option<String>,
 }
 
 /// Stored bytes as text; invalid UTF-8 is replaced.

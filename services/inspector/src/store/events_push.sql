@@ -1,6 +1,6 @@
 -- The push deliveries of the events ($1 sources, $2 sequences), and the subscription that needs attention most: a
 -- failed one, else the one with the most attempts. Uses the key of deliveries, so it looks up every subscription of the
--- source. Test events on hooks.system may belong to any subscription. An event that a subscription has not reached yet
+-- source. An event that a subscription has not reached yet
 -- counts as open, unless the subscription has a filter, which may exclude it.
 select e.source, e.sequence, e.delivered, e.failed, e.open, e.cancelled, e.first[1][1] as subscription,
     a.status as last_status, coalesce(a.outcome, case when e.first[1][4] is not null then 'not_sent' end) as last_outcome,
@@ -15,10 +15,10 @@ from (
                 order by coalesce(d.state = 'failed', false) desc, coalesce(d.attempts, 0) desc, s.name)
             filter (where d.state is null or d.state in ('failed', 'pending', 'processing')) as first
     from unnest($1::text[], $2::bigint[]) as wanted (source, sequence)
-    join push_subscriptions s on s.source = wanted.source or wanted.source = 'hooks.system'
+    join push_subscriptions s on s.source = wanted.source
     join subscription_cursors c on c.subscription_id = s.id
     left join deliveries d on d.subscription_id = s.id and d.source = wanted.source and d.sequence = wanted.sequence
-    where d.id is not null or (s.source = wanted.source and c.cursor < wanted.sequence and c.state <> 'deleted'
+    where d.id is not null or (c.cursor < wanted.sequence and c.state <> 'deleted'
         and c.filter_id is null)
     group by wanted.source, wanted.sequence
 ) e

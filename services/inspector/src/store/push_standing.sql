@@ -2,9 +2,23 @@
 -- of the attempts of the newest $2 deliveries of each. Both parts read only the ends of indexes.
 select r.subscription_id, r.busy, r.room, o.due as next_due,
     extract(epoch from clock_timestamp() - o.due)::float8 as due_seconds,
-    a.attempts, a.succeeded, a.median_ms, a.slow_ms
+    a.attempts, a.succeeded, a.median_ms, a.slow_ms, b.id as blocked_by, b.sequence as blocked_by_sequence
 from unnest($1::text[]) as wanted (id)
 join subscription_room r on r.subscription_id = wanted.id
+-- An ordered subscription waits for its oldest delivery if that has been tried, or has stopped after its newest failed one.
+left join lateral (
+    select id, sequence from (
+        (select d.id, d.sequence, 1 as rank from deliveries d
+         join subscription_cursors c on c.subscription_id = d.subscription_id
+         where r.ordered and d.subscription_id = wanted.id and d.state = 'failed' and c.state = 'disabled'
+         order by d.id desc limit 1)
+        union all
+        (select d.id, d.sequence, case when d.attempts + d.unsent > 0 then 2 end from deliveries d
+         where r.ordered and d.subscription_id = wanted.id and d.state in ('pending', 'processing')
+         order by d.sequence + 0 limit 1)
+    ) candidates
+    where rank is not null order by rank limit 1
+) b on true
 cross join lateral (
     select min(coalesce(d.claim_expires_at, d.next_attempt_at)) as due
     from deliveries d

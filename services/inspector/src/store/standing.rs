@@ -27,6 +27,9 @@ pub struct Standing {
     /// Median and 95th percentile of their durations.
     pub median_ms: Option<f64>,
     pub slow_ms: Option<f64>,
+    /// In an ordered subscription: the delivery that holds up all others, and the sequence of its event.
+    pub blocked_by: Option<String>,
+    pub blocked_by_sequence: Option<i64>,
 }
 
 /// The status of these subscriptions. Durations come from the newest `newest` deliveries of each. Missing subscriptions

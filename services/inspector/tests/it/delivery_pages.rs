@@ -81,12 +81,17 @@ async fn failing_receiver_needs_attention_before_a_delivery_is_given_up() {
     let (desk, ada) = open(&["a"]).await;
     let id = subscribe(&desk, &ada, "warehouse", "latest").await;
     deliver(&desk, &id, 1, "pending", 503).await;
-    desk.db.execute("update subscription_cursors set failing_since = now()", &[]).await;
+    desk.db.execute("update subscription_cursors set failing_since = now(), last_status = 503", &[]).await;
     desk.db.execute("update deliveries set next_attempt_at = now() + interval '210 minutes'", &[]).await;
     let overview = text_of(&desk.get(As::Browser(&ada), "/").await);
     assert_order(
         &overview,
-        &["attention", "warehouse Requests are failing, with 1 delivery pending. It answered 503. Review"],
+        &[
+            "attention",
+            "warehouse Failing for",
+            "answers 503 Service Unavailable.",
+            "1 delivery is pending. Review",
+        ],
     );
     let list = text_of(&desk.get(As::Browser(&ada), "/deliveries").await);
     assert!(list.contains("Retrying: answered 503, due again in 3 h"), "{list}");

@@ -112,9 +112,9 @@ async fn trouble_is_listed_with_the_most_urgent_first() {
     let page = overview(&desk, &ada).await;
     let order = [
         "4 things need attention",
+        "1 delivery failed.",
         "subscribe</strong> Not responding.",
         "push-worker</strong> Not running.",
-        "1 delivery failed.",
         "2 requests rejected in the last hour. The clock is wrong.",
     ];
     let places: Vec<Option<usize>> = order.iter().map(|text| page.find(text)).collect();

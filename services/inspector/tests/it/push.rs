@@ -65,8 +65,8 @@ async fn subscription_lifecycle_works_with_original_and_new_field_names() {
     assert_ne!(rotated.json()["signing_secret"], json!(secret));
     let test = post("test").await;
     assert_eq!(test.status, 204, "{}", test.text());
-    let delivery = desk.get(As::Token(&admin), test.header("location").expect("a delivery")).await;
-    assert_eq!((delivery.status, delivery.json()["state"].clone()), (200, json!("pending")));
+    let result = desk.get(As::Token(&admin), test.header("location").expect("a test")).await;
+    assert_eq!((result.status, result.json()["state"].clone()), (200, json!("pending")));
     let changed =
         desk.call(As::Token(&admin), "PATCH", &path, json!({"max_in_flight": 3, "rate": 2.5})).await;
     assert_eq!(
@@ -118,21 +118,23 @@ async fn notes_explain_secret_rotation_and_late_events() {
     desk.store("alpha", "1 hour", &[Stored { body: b"{}", ..Stored::default() }]).await;
     let made = subscribe(&desk, &admin, "ci").await;
     let id = made["id"].as_str().expect("an id").to_owned();
-    let advice = format!("hooksctl push update {id} --signing stripe");
-    assert!(made["notes"][0].as_str().is_some_and(|note| note.contains(&advice)), "{made}");
+    assert_eq!(made["notes"], json!([]), "signatures are renewed");
+    let path = format!("/api/push-subscriptions/{id}");
+    let off = desk.call(As::Token(&admin), "PATCH", &path, json!({"resign": false})).await.json();
+    let advice = "X-Hooks-Signature";
+    assert!(off["notes"][0].as_str().is_some_and(|note| note.contains(advice)), "{off}");
     deliveries(&desk, &id, "failed", 1).await;
     let why = async || {
         let shown = desk.get(As::Token(&admin), "/api/deliveries/dlv_00000000000000000000000001").await;
         shown.json()["why"].as_str().expect("words").to_owned()
     };
     desk.db.execute("update events set provider_timestamp = received_at", &[]).await;
-    assert!(!why().await.contains(&advice), "a 500 is not about the signature: {}", why().await);
+    assert!(!why().await.contains(advice), "a 500 is not about the signature: {}", why().await);
     desk.db.execute("update attempts set status = 401", &[]).await;
-    assert!(why().await.contains(&advice) && why().await.contains("60 min old"), "{}", why().await);
+    assert!(why().await.contains(advice) && why().await.contains("60 min old"), "{}", why().await);
     desk.db.execute("update events set provider_timestamp = now()", &[]).await;
-    assert!(!why().await.contains(&advice), "a fresh signature cannot be too old: {}", why().await);
+    assert!(!why().await.contains(advice), "a fresh signature cannot be too old: {}", why().await);
 
-    let path = format!("/api/push-subscriptions/{id}");
     let rotated = async |signing: &str, overlap: u64| {
         desk.call(As::Token(&admin), "PATCH", &path, json!({"signing": signing})).await;
         let wish = json!({"overlap_seconds": overlap});

@@ -20,10 +20,9 @@ pub struct Pick<'a> {
     pub min_due: OffsetDateTime,
 }
 
-/// A subscription whose cursor row is locked.
+/// A row of `subscription_definitions`.
 #[derive(Debug, Clone, FromRow)]
-pub struct Picked {
-    #[from_row(rename = "subscription_id")]
+pub struct StoredDefinition {
     pub id: String,
     pub source: String,
     #[from_row(rename = "settings")]
@@ -33,6 +32,19 @@ pub struct Picked {
     pub scheme_headers: Vec<String>,
     pub secret: Vec<u8>,
     pub previous_secret: Option<Vec<u8>>,
+    pub renew_after: serde_json::Value,
+    pub for_renewal: Option<Vec<u8>>,
+    pub configured_at: Option<OffsetDateTime>,
+    pub updated_at: OffsetDateTime,
+    pub read_at: OffsetDateTime,
+}
+
+/// A subscription whose cursor row is locked.
+#[derive(Debug, Clone, FromRow)]
+pub struct Picked {
+    pub id: String,
+    #[from_row(flatten)]
+    pub definition: StoredDefinition,
     pub strikes: i32,
     pub proven: bool,
     pub failing: bool,
@@ -42,6 +54,13 @@ pub struct Picked {
     pub newest: i64,
     /// The day of the next event, if there is one.
     pub day: Option<Day>,
+}
+
+impl Picked {
+    /// Whether there were no recent failures.
+    pub fn is_healthy(&self) -> bool {
+        self.proven && self.strikes == 0 && !self.failing
+    }
 }
 
 /// How many deliveries each subscription may start.

@@ -12,6 +12,8 @@ use std::collections::{BTreeMap, BTreeSet};
 pub struct Fetched {
     #[from_row(flatten)]
     pub event: Event,
+    /// The renewable scheme that the request has passed.
+    pub verified_scheme: Option<i64>,
     /// The size of the body if it is too large and must be loaded separately.
     pub missing: Option<i32>,
 }

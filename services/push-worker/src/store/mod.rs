@@ -3,16 +3,22 @@
 mod claims;
 mod events;
 mod filters;
+mod health;
 mod results;
+mod testing;
 
-pub use claims::{Claimed, Limits, Pick, Picked, Quotas, Reclaimed, claim_due, fan_out, pick, reclaim};
+pub use claims::{
+    Claimed, Limits, Pick, Picked, Quotas, Reclaimed, StoredDefinition, claim_due, fan_out, pick, reclaim,
+};
 pub use claims::{confirm, disable_unusable, fail_unsent, give_back, give_back_unknown};
 pub use events::{Fetched, fetch_body, fetch_events};
 pub use filters::{
     Candidate, Page, PageLimit, Passed, Passing, Waiting, filtered, filters, has_filters, next_events,
     pass_events,
 };
-pub use results::{Health, HealthRules, Recorded, Row, record, update_health};
+pub use health::{Health, HealthRules, LastFailure, failing_longest, report_incident, update_health};
+pub use results::{Recorded, Row, record};
+pub use testing::{Test, finish_test, postpone_test, start_tests};
 
 use hooks_core::db::{FromRow, Session, transaction};
 use hooks_core::ids;
@@ -60,10 +66,21 @@ hooks_core::statements! {
          returning d.id";
     DISABLE = "select disable_subscription($1, $2)";
     UPDATE_HEALTH = include_str!("update_health.sql");
+    /// Bounded, because each name becomes a time series.
+    FAILING =
+        "select name, extract(epoch from now() - failing_since)::float8 as seconds
+         from failing_subscriptions order by failing_since limit 100";
+    REPORT_INCIDENT = "select report_incident($1, $2) as reported";
+    START_TESTS = include_str!("start_tests.sql");
+    POSTPONE_TEST = "update subscription_tests set started_at = null where id = $1";
+    FINISH_TEST =
+        "update subscription_tests
+         set outcome = $2, status = $3, error = $4, duration_ms = $5, response = $6, has_provider_signature = $7
+         where id = $1";
     PROTOCOL = "select version from claim_protocol";
     DEPTH = include_str!("depth.sql");
     /// Stores an event about a subscription on `hooks.system`. Within a minute of the last one, only counts it.
-    ANNOUNCE = "select append_system_event($1, $2, $3, $4, $5) as number";
+    ANNOUNCE = "select append_system_event($1, $2, $3, $4, $5, $6) as number";
     /// Finds counted events that may be stored now.
     WITHHELD =
         "select subscription_id as subscription, kind, details->>'reason' as reason from system_notices
@@ -112,11 +129,13 @@ pub async fn announce(
     session: &Session,
     subscription: &str,
     kind: &str,
-    event_id: &str,
     details: Option<&serde_json::Value>,
     happened: i32,
+    public_url: Option<&str>,
 ) -> Result<Option<i64>, Error> {
-    let row = session.row(ANNOUNCE, &[&subscription, &kind, &event_id, &details, &happened]).await?;
+    let event_id = ids::event_id(time::OffsetDateTime::now_utc());
+    let row =
+        session.row(ANNOUNCE, &[&subscription, &kind, &event_id, &details, &happened, &public_url]).await?;
     Ok(row.and_then(|row| row.get("number")))
 }
 

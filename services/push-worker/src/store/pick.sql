@@ -56,10 +56,7 @@ chosen as materialized (
     limit $4
     for no key update of c skip locked
 )
-select c.subscription_id, c.source, c.strikes, c.proven, c.failing, c.has_due, c.has_more, c.last_sequence as newest,
-    to_jsonb(s) - '{secret, previous_secret, where}'::text[] as settings, s.secret,
-    coalesce(o.credentials, '{}') as credentials, coalesce(o.scheme_headers, '{}') as scheme_headers,
-    case when s.previous_secret_until > statement_timestamp() then s.previous_secret end as previous_secret,
+select s.*, c.strikes, c.proven, c.failing, c.has_due, c.has_more, c.last_sequence as newest,
     case when c.has_more then coalesce(
         (select d.day from event_days d
          where d.source = c.source and d.first_sequence <= c.cursor + 1
@@ -69,6 +66,5 @@ select c.subscription_id, c.source, c.strikes, c.proven, c.failing, c.has_due, c
          where d.source = c.source and d.first_sequence > c.cursor
          order by d.first_sequence limit 1)) end as day
 from chosen c
-join push_subscriptions s on s.id = c.subscription_id
-left join sources o on o.name = c.source
+join subscription_definitions s on s.id = c.subscription_id
 order by c.last_served, c.subscription_id

@@ -4,7 +4,7 @@
 -- $1 protocol. $2 to $15 are arrays with one element per result: $2 delivery, $3 token, $4 milliseconds since the end
 -- of the attempt, $5 duration in milliseconds, $6 outcome, $7 status, $8 error, $9 URL without query, $10 response,
 -- $11 new state, $12 milliseconds until the retry, $13 reason for the due time, $14 reason for the failure, $15 whether
--- it counts as an attempt. $16 worker.
+-- it counts as an attempt. $16 worker. $17 another array: what became of the provider's signature.
 --
 -- The owner is the worker whose token the row has; nothing else matters. An attempt with another token is recorded as
 -- late and only changes `attempts`. A result that does not count as an attempt has number 0, and its error is stored
@@ -13,8 +13,8 @@
 with given as materialized (
     select *
     from unnest($2::text[], $3::uuid[], $4::float8[], $5::int[], $6::text[], $7::int[], $8::text[], $9::text[],
-        $10::bytea[], $11::text[], $12::float8[], $13::text[], $14::text[], $15::bool[])
-        as g(id, token, age, duration, outcome, status, error, url, response, state, wait, because, failure, sent)
+        $10::bytea[], $11::text[], $12::float8[], $13::text[], $14::text[], $15::bool[], $17::text[])
+        as g(id, token, age, duration, outcome, status, error, url, response, state, wait, because, failure, sent, signature)
     where exists (select from claim_protocol where version <= $1)
 ),
 known as materialized (
@@ -33,9 +33,9 @@ numbered as materialized (
 ),
 written as (
     insert into attempts (delivery_id, number, claim_token, started_at, duration_ms, outcome, status, error, url, worker,
-        late, response)
+        late, response, signature)
     select n.id, n.number, n.token, n.ended_at - n.duration * interval '1 millisecond', n.duration, n.outcome, n.status,
-        n.error, n.url, $16, not n.owner, n.response
+        n.error, n.url, $16, not n.owner, n.response, n.signature
     from numbered n
     where n.sent
 ),

@@ -6,8 +6,8 @@
 with given as materialized (
     select *
     from unnest($2::text[], $3::uuid[], $4::float8[], $5::int[], $6::text[], $7::int[], $8::text[], $9::text[],
-        $10::bytea[], $11::text[], $12::float8[], $13::text[], $14::text[], $15::bool[])
-        as g(id, token, age, duration, outcome, status, error, url, response, state, wait, because, failure, sent)
+        $10::bytea[], $11::text[], $12::float8[], $13::text[], $14::text[], $15::bool[], $17::text[])
+        as g(id, token, age, duration, outcome, status, error, url, response, state, wait, because, failure, sent, signature)
     where exists (select from claim_protocol where version <= $1)
     -- The order of all recorders, so that they never deadlock.
     order by id collate "C"
@@ -30,13 +30,13 @@ moved as (
     from given g
     where d.id = g.id and d.claim_token = g.token
     returning d.id, g.token, case when g.sent then d.attempts else 0 end as number, g.age, g.duration, g.outcome,
-        g.status, g.error, g.url, g.response, g.sent
+        g.status, g.error, g.url, g.response, g.sent, g.signature
 ),
 written as (
     insert into attempts (delivery_id, number, claim_token, started_at, duration_ms, outcome, status, error, url, worker,
-        late, response)
+        late, response, signature)
     select id, number, token, clock_timestamp() - (age + duration) * interval '1 millisecond', duration, outcome, status,
-        error, url, $16, false, response
+        error, url, $16, false, response, signature
     from moved
     where sent
 )

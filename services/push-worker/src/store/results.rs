@@ -2,7 +2,8 @@
 
 use super::*;
 use crate::outcome::{Outcome, Verdict};
-use hooks_core::db::{FromRow, transaction};
+use crate::renewal::Signature;
+use hooks_core::db::FromRow;
 use std::collections::HashSet;
 use std::time::Duration;
 use tokio_postgres::types::ToSql;
@@ -24,6 +25,7 @@ pub struct Row {
     pub error: Option<String>,
     pub url: String,
     pub response: Option<Vec<u8>>,
+    pub signature: Option<Signature>,
     /// The next step of the delivery. Ignored if the attempt is late.
     pub verdict: Verdict,
 }
@@ -115,6 +117,7 @@ struct Columns<'a> {
     becauses: Vec<&'static str>,
     failures: Vec<Option<&'static str>>,
     sent: Vec<bool>,
+    signatures: Vec<Option<&'static str>>,
 }
 
 impl<'a> Columns<'a> {
@@ -139,10 +142,11 @@ impl<'a> Columns<'a> {
             becauses: verdicts().map(|(_, _, because, _)| because).collect(),
             failures: verdicts().map(|(.., failure)| failure).collect(),
             sent: batch.iter().map(|row| row.sent).collect(),
+            signatures: batch.iter().map(|row| row.signature.map(Signature::as_str)).collect(),
         }
     }
 
-    fn params<'p>(&'p self, protocol: &'p i32, worker: &'p &'p str) -> [&'p (dyn ToSql + Sync); 16] {
+    fn params<'p>(&'p self, protocol: &'p i32, worker: &'p &'p str) -> [&'p (dyn ToSql + Sync); 17] {
         [
             protocol,
             &self.ids,
@@ -160,6 +164,7 @@ impl<'a> Columns<'a> {
             &self.failures,
             &self.sent,
             worker,
+            &self.signatures,
         ]
     }
 }
@@ -171,54 +176,4 @@ fn parts(verdict: &Verdict) -> (&'static str, Duration, &'static str, Option<&'s
         Verdict::Retry(wait, because) => ("pending", *wait, because.as_str(), None),
         Verdict::Failed(why) => ("failed", Duration::ZERO, "new", Some(why)),
     }
-}
-
-/// What a batch of attempts says about a receiver.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Health {
-    /// Whether the last attempt succeeded.
-    pub succeeded: bool,
-    /// Timeouts and refused connections since the last success.
-    pub strikes: i32,
-    /// Whether the receiver responded to any attempt with an error status.
-    pub answered: bool,
-}
-
-/// When to open the circuit of a receiver, and when to disable a subscription.
-#[derive(Debug, Clone, Copy)]
-pub struct HealthRules {
-    pub open_after: i32,
-    pub first_pause: Duration,
-    pub longest_pause: Duration,
-    pub disable_after: Duration,
-}
-
-/// Updates the health of receivers, and disables the subscriptions that have failed for too long.
-pub async fn update_health(
-    session: &Session,
-    rules: &HealthRules,
-    health: &[(String, Health)],
-) -> Result<(), Error> {
-    let ids: Vec<&str> = health.iter().map(|(id, _)| id.as_str()).collect();
-    let succeeded: Vec<bool> = health.iter().map(|(_, one)| one.succeeded).collect();
-    let strikes: Vec<i32> = health.iter().map(|(_, one)| one.strikes).collect();
-    let answered: Vec<bool> = health.iter().map(|(_, one)| one.answered).collect();
-    transaction(session, async {
-        session.rows(LOCK_CURSORS, &[&ids]).await?;
-        let params: [&(dyn ToSql + Sync); 8] = [
-            &ids,
-            &succeeded,
-            &strikes,
-            &answered,
-            &rules.open_after,
-            &rules.first_pause.as_secs_f64(),
-            &rules.longest_pause.as_secs_f64(),
-            &rules.disable_after.as_secs_f64(),
-        ];
-        for row in session.rows(UPDATE_HEALTH, &params).await? {
-            session.run(DISABLE, &[&row.get::<_, &str>("subscription_id"), &"failing"]).await?;
-        }
-        Ok(())
-    })
-    .await
 }

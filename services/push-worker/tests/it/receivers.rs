@@ -2,10 +2,9 @@
 
 use crate::rig::*;
 use hooks_core::config::RetrySchedule;
-use hooks_inspector::ops::push::event_replay::send_test;
 use hooks_inspector::ops::push::{deliveries, subscriptions};
 use hooks_push::settings::NewSubscription;
-use hooks_push_worker::store::{self, Health, HealthRules};
+use hooks_push_worker::store::{self, Health, HealthRules, LastFailure};
 use hooks_testkit::gate::Gate;
 use hooks_testkit::receiver::{Receiver, Script};
 use hooks_testkit::until;
@@ -30,7 +29,7 @@ async fn circuit_opens_after_five_strikes_and_closes_after_a_success() {
         store::update_health(&session, &RULES, &all).await.expect("updated");
         subscriptions::show(&operator, &id).await.expect("there")
     };
-    let strike = || Health { strikes: 1, ..Health::default() };
+    let strike = || Health { strikes: 1, failure: Some(LastFailure::default()), ..Health::default() };
     for n in 1..=4 {
         let seen = said(strike()).await;
         assert_eq!((seen.consecutive_failures, seen.probe_at), (n, None));
@@ -87,7 +86,10 @@ async fn subscription_that_fails_for_days_is_disabled_and_keeps_its_deliveries()
     let claimed = rig.one_claimed(&session).await;
     record(&session, retryable(&claimed)).await;
     rig.db.execute("update subscription_cursors set failing_since = now() - interval '6 days'", &[]).await;
-    let said = [(claimed.subscription.clone(), Health { answered: true, ..Health::default() })];
+    let said = [(
+        claimed.subscription.clone(),
+        Health { answered: true, failure: Some(LastFailure::default()), ..Health::default() },
+    )];
     store::update_health(&session, &RULES, &said).await.expect("updated");
     let cursor = rig.db.query_one("select state, state_reason from subscription_cursors", &[]).await;
     assert_eq!((cursor.get(0), cursor.get(1)), ("disabled", "failing"));
@@ -183,25 +185,6 @@ async fn failures_are_reported_once_per_minute_with_a_count() {
         .await
         .get(0);
     assert_eq!((told, said + i64::from(withheld)), (1, 30));
-}
-
-#[tokio::test]
-async fn test_event_is_delivered_like_any_other() {
-    let rig = Rig::new().await;
-    let receiver = Receiver::start().await;
-    let id = rig.subscribe("one", &receiver.url("/")).await;
-    let operator = rig.operator().await;
-    for _ in 0..2 {
-        send_test(&operator, "tester", &id).await.expect("asked for");
-    }
-    let worker = rig.worker("").await;
-    let requests = receiver.wait_for(2, PATIENCE).await;
-    assert!(
-        requests
-            .iter()
-            .all(|r| r.json()["type"] == "subscription.test" && r.header("X-Hooks-Replay") == Some("1"))
-    );
-    worker.stop().await;
 }
 
 #[tokio::test]

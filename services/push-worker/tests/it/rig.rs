@@ -355,6 +355,7 @@ pub fn result(claim: &Claimed, outcome: Outcome, verdict: Verdict) -> Row {
         error: None,
         url: "http://127.0.0.1:9/".into(),
         response: None,
+        signature: None,
         verdict,
     }
 }

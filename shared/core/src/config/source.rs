@@ -89,6 +89,12 @@ pub struct Source {
     pub verify_token: Option<Secret>,
     pub allowed_origins: Vec<String>,
     pub paused: bool,
+    /// Whether push-workers may renew the provider's signatures.
+    pub resign: bool,
+    /// A longer time without an event is reported as `source.silent`.
+    pub expect_every: Option<Duration>,
+    /// Whether published data is stored inside `{"type", "timestamp", "data"}`.
+    pub envelope: bool,
     pub ack: Option<Value>,
     pub refuse: Option<Value>,
     pub record_rejected: bool,
@@ -187,12 +193,24 @@ impl Read<'_> {
             verify_token,
             allowed_origins: table.texts("allowed_origins").unwrap_or_default(),
             paused: table.flag("paused").unwrap_or(false),
+            resign: table.flag("resign").unwrap_or(true),
+            expect_every: table.duration("expect_every"),
+            envelope: table.flag("envelope").unwrap_or(false),
             ack: table.value("ack"),
             refuse: table.value("refuse"),
             record_rejected: table.flag("record_rejected").unwrap_or(true),
             recover,
             skew_window_is_zero: written_skew.is_some_and(|skew| skew.is_zero()),
         };
+        if source.expect_every.is_some_and(|every| every < Duration::from_secs(60)) {
+            table.fault("expect_every", "is too short: use at least 1m");
+        }
+        if source.envelope && !source.is_published() {
+            table.fault(
+                "envelope",
+                "needs `verifier: publish`, because webhooks are stored unchanged: remove it",
+            );
+        }
         table.finish();
         source
     }

@@ -1,12 +1,13 @@
 //! Contentful: an HMAC of the method, path, headers and body. The request lists which headers are signed.
 
 use super::super::address::{self, Address};
-use super::super::algorithm::any_mac;
-use super::super::check::{Check, Context, Cover};
+use super::super::algorithm::{any_mac, equal};
+use super::super::check::{Check, Context, Cover, SignsUrl};
 use super::super::encoding::Encoding;
 use super::super::key::KeySpec;
 use super::super::mac::{Hash, MacKey};
 use super::super::message::{Message, Signed, first};
+use super::super::renewal::{self, NotRenewable, Renewed};
 use super::super::request::View;
 use super::super::timestamp::Unit;
 use super::super::verdict::Refusal;
@@ -140,6 +141,34 @@ impl Check for Contentful {
         changes.set_header(SIGNED_HEADERS, format!("{SIGNED_HEADERS},{TIMESTAMP}"));
         changes.set_header(SIGNATURE, Encoding::Hex.encode(&first(&self.keys)?.of(&text)));
         Ok(())
+    }
+
+    fn renewable(&self) -> Result<SignsUrl, NotRenewable> {
+        Ok(SignsUrl(true))
+    }
+
+    fn renew(&self, view: &View<'_>, now: OffsetDateTime) -> Option<Renewed> {
+        let text = |path: &str, time: &[u8]| {
+            Some(canonical(view.request.method, path, &self.lines(view, time).ok()?, view.request.body))
+        };
+        let offered = Encoding::Hex.decode(&view.required_header(SIGNATURE).ok()?);
+        let old_time = view.required_header(TIMESTAMP).ok()?;
+        let paths = [escaped(&self.path(view)), self.path(view)];
+        let mut ways = paths.iter().flat_map(|path| self.keys.iter().map(move |key| (path, key)));
+        let first = ways.clone().next();
+        let made_it = |(path, key): &(&String, &MacKey)| {
+            text(path, &old_time).is_some_and(|text| equal(offered.as_slice(), &key.of(&text)).into())
+        };
+        let same = ways.find(made_it);
+        let (path, key) = same.or(first)?;
+        let (time, mut headers) = (Unit::Millis.write(now), view.request.headers.to_vec());
+        renewal::replace(&mut headers, TIMESTAMP, &time);
+        renewal::replace(
+            &mut headers,
+            SIGNATURE,
+            &Encoding::Hex.encode(&key.of(&text(path, time.as_bytes())?)),
+        );
+        Some(Renewed { headers, has_same_secret: same.is_some() })
     }
 
     fn content(&self, view: &View<'_>) -> Option<[u8; 32]> {

@@ -7,6 +7,7 @@ mod mutation;
 mod partial;
 mod presets;
 mod properties;
+mod renewal;
 mod signing;
 mod table;
 mod vectors;

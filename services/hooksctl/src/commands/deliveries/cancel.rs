@@ -5,16 +5,16 @@ use crate::commands::confirm::confirm;
 use crate::commands::{NotFound, Usage};
 use crate::moment::parse_moment;
 use crate::options::Global;
-use crate::output::fields::{number, text};
+use crate::output::fields::number;
 use crate::output::{counted, done, line, note};
 use crate::server::subscriptions;
-use crate::server::{Endpoint, Pages};
 use anyhow::Result;
 use serde_json::json;
 
 /// Cancel pending deliveries
 ///
-/// Without names, cancels the pending deliveries of a subscription: it shows how many, and asks.
+/// Without names, cancels the pending deliveries of a subscription: it shows how many, and asks. Without --from and --to,
+/// this includes the events that the subscription has not reached yet.
 ///
 /// Talks to: the inspector.
 #[derive(Debug, clap::Args)]
@@ -54,8 +54,14 @@ pub async fn run(global: &Global, args: Args) -> Result<()> {
     })?;
     let id = subscriptions::id_of(&inspector, called).await?;
     let to = received_before(args.to.as_deref())?;
-    let count = pending(&inspector, &id, args.from.as_deref(), to.as_deref()).await?;
-    let said = counted(count as i64, "pending delivery", "pending deliveries");
+    let ask = async |dry_run: bool| {
+        let body = json!({"subscription": id, "from": args.from, "to": to, "dry_run": dry_run});
+        let url = inspector.url(&["api", "deliveries", "cancel"]);
+        inspector.post_json(url, &body, &format!("push subscription {id}")).await
+    };
+    let count = number(&ask(true).await?, "cancelled");
+    let least = if count > 10_000 { "at least " } else { "" };
+    let said = format!("{least}{}", counted(count, "pending delivery", "pending deliveries"));
     if args.dry_run {
         return line(&if global.json { json!({"count": count, "dry_run": true}).to_string() } else { said });
     }
@@ -63,10 +69,8 @@ pub async fn run(global: &Global, args: Args) -> Result<()> {
     if count == 0 {
         return Err(NotFound("no pending deliveries match".to_owned()).into());
     }
-    confirm(args.yes, &format!("Cancel {count}?"))?;
-    let body = json!({"subscription": id, "from": args.from, "to": to});
-    let url = inspector.url(&["api", "deliveries", "cancel"]);
-    let answer = inspector.post_json(url, &body, &format!("push subscription {id}")).await?;
+    confirm(args.yes, &format!("Cancel {least}{count}?"))?;
+    let answer = ask(false).await?;
     match global.json {
         true => line(&answer.to_string()),
         false => {
@@ -74,24 +78,4 @@ pub async fn run(global: &Global, args: Args) -> Result<()> {
             Ok(())
         }
     }
-}
-
-/// Counts the pending deliveries whose events arrived between `from` and `to`.
-async fn pending(inspector: &Endpoint, id: &str, from: Option<&str>, to: Option<&str>) -> Result<usize> {
-    let mut url = inspector.url(&["api", "deliveries"]);
-    url.query_pairs_mut().extend_pairs([("subscription", id), ("state", "pending"), ("limit", "500")]);
-    let about = format!("push subscription {id}");
-    let mut pages = Pages::new(inspector, url, "deliveries", &about);
-    let (from, to) = (from.map(moment), to.map(moment));
-    let mut count = 0;
-    while let Some(page) = pages.next().await? {
-        let fits = page.iter().filter_map(|one| text(one, "received_at")).map(|at| moment(&at));
-        count +=
-            fits.filter(|at| from.is_none_or(|from| *at >= from) && to.is_none_or(|to| *at < to)).count();
-    }
-    Ok(count)
-}
-
-fn moment(text: &str) -> Option<time::OffsetDateTime> {
-    time::OffsetDateTime::parse(text, &time::format_description::well_known::Rfc3339).ok()
 }

@@ -45,7 +45,11 @@ async fn missing(inspector: &Endpoint, event: &EventName, wanted: Option<&str>) 
         let name = text(one, "name").unwrap_or_default();
         let resume = format!("hooksctl push resume {}", quoted(&name));
         let send = format!("hooksctl replay {event} --subscription {}", quoted(&name));
+        let show = format!("hooksctl push show {}", quoted(&name));
         let (why, way) = match text(one, "state").as_deref() {
+            Some("active") if one["ordered"] == true => {
+                (": earlier events come first".to_owned(), ("see what it waits for", show.as_str()))
+            }
             Some("active") | None => {
                 (": earlier events come first".to_owned(), ("send it now", send.as_str()))
             }

@@ -7,9 +7,7 @@ mod list;
 mod outcome;
 mod retry;
 mod show;
-mod words;
-
-pub use outcome::report as report_outcome;
+pub mod words;
 
 use crate::options::Global;
 use anyhow::Result;

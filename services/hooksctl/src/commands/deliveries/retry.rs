@@ -1,4 +1,4 @@
-//! `hooksctl deliveries retry`: sends a delivery now, or retries all failed ones that match a filter.
+//! `hooksctl deliveries retry`: sends a delivery now, or retries all that match a filter.
 
 use super::act::{Action, act_on_each, received_before};
 use crate::commands::confirm::confirm;
@@ -6,8 +6,8 @@ use crate::commands::{NotFound, Usage, exit_code};
 use crate::interrupt::unless_interrupted;
 use crate::moment::parse_moment;
 use crate::options::Global;
-use crate::output::fields::{number, time};
-use crate::output::{Screen, counted, done, line, note};
+use crate::output::fields::{number, text, time};
+use crate::output::{Screen, counted, done, line, note, quoted, with_commands};
 use crate::server::Endpoint;
 use crate::server::subscriptions;
 use anyhow::Result;
@@ -19,20 +19,21 @@ const POLL_INTERVAL: Duration = Duration::from_millis(700);
 
 /// Send failed or pending deliveries now
 ///
-/// A failed delivery begins its retry schedule again; its earlier attempts stay in the history. Without names, retries all
-/// failed deliveries that match the options: it shows how many, and asks. To send an event again that was delivered, use
+/// A failed delivery begins its retry schedule again; its earlier attempts stay in the history. A pending one keeps its
+/// place in the schedule. Without names, retries all failed and waiting deliveries that match the options: it shows how
+/// many, and asks. To send an event again that was delivered, use
 /// `hooksctl replay`.
 ///
 /// Talks to: the inspector.
 #[derive(Debug, clap::Args)]
 pub struct Args {
     /// Events such as demo/2, or ids of deliveries
-    #[arg(conflicts_with_all = ["source", "from", "status", "all", "dry_run"])]
+    #[arg(conflicts_with_all = ["source", "from", "status", "state", "all", "dry_run"])]
     deliveries: Vec<String>,
     /// Only to this push subscription
     #[arg(long, short = 's', value_name = "NAME")]
     subscription: Option<String>,
-    /// All failed ones of this source
+    /// All of this source
     #[arg(long, value_name = "SOURCE")]
     source: Option<String>,
     /// Events received since then: RFC 3339, or 2h
@@ -46,7 +47,10 @@ pub struct Args {
     /// Last response had this status
     #[arg(long, value_name = "STATUS")]
     status: Option<i32>,
-    /// All failed ones
+    /// Only failed or only pending ones
+    #[arg(long, value_name = "STATE", value_parser = ["failed", "pending"], hide_possible_values = true)]
+    state: Option<String>,
+    /// All failed and waiting ones
     #[arg(long)]
     all: bool,
     /// Only show how many
@@ -73,7 +77,7 @@ pub async fn run(global: &Global, args: Args) -> Result<()> {
         return Ok(());
     }
     if count == 0 {
-        return Err(NotFound("no failed deliveries match".to_owned()).into());
+        return Err(nothing_to_retry(&inspector, &filter).await?.into());
     }
     confirm(args.yes, &format!("Retry {count}?"))?;
     let retried = unless_interrupted(all_of(global, &inspector, &filter, count)).await?;
@@ -86,6 +90,23 @@ pub async fn run(global: &Global, args: Args) -> Result<()> {
     }
 }
 
+/// Pending deliveries of a subscription that is not active wait for its resume, not for a retry.
+async fn nothing_to_retry(inspector: &Endpoint, filter: &Value) -> Result<NotFound> {
+    if let Some(id) = filter["subscription"].as_str() {
+        let one = subscriptions::get(inspector, id).await?;
+        if let (Some(state), Some(name)) =
+            (text(&one, "state").filter(|state| state != "active"), text(&one, "name"))
+        {
+            let resume = format!("hooksctl push resume {}", quoted(&name));
+            return Ok(NotFound(with_commands(
+                &format!("{name} is {state}"),
+                &[("send its backlog", &resume)],
+            )));
+        }
+    }
+    Ok(NotFound("no failed or waiting deliveries match".to_owned()))
+}
+
 async fn filter(inspector: &Endpoint, args: &Args) -> Result<Value> {
     let subscription = match &args.subscription {
         Some(called) => Some(subscriptions::id_of(inspector, called).await?),
@@ -94,7 +115,7 @@ async fn filter(inspector: &Endpoint, args: &Args) -> Result<Value> {
     let to = received_before(args.to.as_deref())?;
     let filter = json!({
         "subscription": subscription, "source": args.source, "from": args.from, "to": to,
-        "status": args.status, "all": args.all,
+        "status": args.status, "state": args.state, "all": args.all,
     });
     let empty = filter.as_object().is_some_and(|all| all.values().all(|v| v.is_null() || v == &json!(false)));
     if empty {
@@ -115,7 +136,11 @@ fn say_plan(global: &Global, plan: &Value, is_result: bool) -> Result<()> {
     if global.json {
         return if is_result { line(&plan.to_string()) } else { Ok(()) };
     }
-    let count = counted(number(plan, "count"), "failed delivery", "failed deliveries");
+    let count = match (number(plan, "count") - number(plan, "pending"), number(plan, "pending")) {
+        (failed, 0) => counted(failed, "failed delivery", "failed deliveries"),
+        (0, pending) => counted(pending, "pending delivery", "pending deliveries"),
+        (failed, pending) => format!("{failed} failed and {pending} pending deliveries"),
+    };
     let said = match (time(plan, "oldest"), time(plan, "newest")) {
         (Some(oldest), Some(newest)) => format!("{count}, of events received from {oldest} to {newest}"),
         _ => count,

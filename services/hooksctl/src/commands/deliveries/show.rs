@@ -59,9 +59,13 @@ async fn print(inspector: &Endpoint, one: &Value, called: &str) -> Result<()> {
     }
     let name = quoted(&text(one, "subscription_name").unwrap_or_default());
     let is_active = text(one, "subscription_state").is_none_or(|state| state == "active");
+    let blocker = text(one, "blocked_by").unwrap_or_default();
     match state.as_str() {
         "pending" | "failed" if !is_active => {
             line(&step("Resume it", &format!("hooksctl push resume {name}")))?;
+        }
+        "pending" if !blocker.is_empty() => {
+            line(&step("See what blocks it", &format!("hooksctl deliveries show {blocker}")))?;
         }
         "pending" => line(&step("Send it now", &format!("hooksctl deliveries retry {called}")))?,
         "failed" => line(&step("Retry it", &format!("hooksctl deliveries retry {called}")))?,
@@ -133,12 +137,17 @@ fn print_attempts(one: &Value, attempts: &[Value]) -> Result<()> {
     }
     let row = |attempt: &Value| {
         let late = if is_late(attempt) { " (late)" } else { "" };
+        let signature = match attempt["signature"].as_str() {
+            Some("renewed") => " (signature renewed)".to_owned(),
+            Some(why) => format!(" (old signature: {})", printable(why).replace('_', " ")),
+            None => String::new(),
+        };
         let response = text(attempt, "response").map(|response| excerpt(response.as_bytes()));
         let mut row = vec![
             String::new(),
             number(attempt, "number").to_string(),
             time(attempt, "started_at").unwrap_or_default(),
-            format!("{}{late}", result(attempt)),
+            format!("{}{late}{signature}", result(attempt)),
             duration(number(attempt, "duration_ms")),
         ];
         row.extend(response);

@@ -3,6 +3,8 @@
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum State {
     Good,
+    /// Nothing is wrong, but something is worth doing.
+    Advice,
     Warning,
     Bad,
     /// The server could not be reached.
@@ -15,6 +17,7 @@ impl State {
     pub fn word(self) -> &'static str {
         match self {
             State::Good => "ok",
+            State::Advice => "tip",
             State::Warning => "warn",
             State::Bad => "bad",
             State::Away => "away",
@@ -41,6 +44,10 @@ impl Finding {
 
     pub fn good(name: &'static str, detail: impl Into<String>) -> Self {
         Self::new(name, State::Good, detail)
+    }
+
+    pub fn advice(name: &'static str, detail: impl Into<String>) -> Self {
+        Self::new(name, State::Advice, detail)
     }
 
     pub fn warning(name: &'static str, detail: impl Into<String>) -> Self {
@@ -77,6 +84,7 @@ impl Finding {
             "restore" => "Restore",
             "stream" => "Stream",
             "deliveries" => "Deliveries",
+            "alerts" => "Alerts",
             "requests" | "unknown sources" => "Requests",
             "database" | "writable" | "durability" | "clock" | "listen" | "schema" | "timeline" => "Database",
             _ => "Services",

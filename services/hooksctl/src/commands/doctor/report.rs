@@ -47,7 +47,7 @@ impl Report {
             State::Away => self.away += 1,
             State::Warning => self.warnings += 1,
             State::Skipped => self.skipped += 1,
-            State::Good => {}
+            State::Good | State::Advice => {}
         }
         match self.style {
             Style::Json => {
@@ -74,7 +74,7 @@ impl Report {
     fn end_section(&mut self) -> Result<()> {
         let findings = std::mem::take(&mut self.section);
         let Some(name) = findings.first().map(Finding::section) else { return Ok(()) };
-        let is_problem = |one: &&Finding| matches!(one.state, State::Warning | State::Bad | State::Away);
+        let is_problem = |one: &&Finding| !matches!(one.state, State::Good | State::Skipped);
         for problem in findings.iter().filter(is_problem) {
             self.row(problem.state, name, &problem.detail)?;
             if let Some(command) = &problem.command {
@@ -102,7 +102,7 @@ impl Report {
             State::Good => Mark::Good.text(unicode),
             State::Warning => Mark::Warning.text(unicode),
             State::Bad | State::Away => Mark::Bad.text(unicode),
-            State::Skipped => "-",
+            State::Skipped | State::Advice => "-",
         };
         let start = format!("{} {name}", self.paint.paint(colour(state), sign));
         let gap = INDENT.saturating_sub(measure_text_width(&start)).max(2);
@@ -145,6 +145,6 @@ fn colour(state: State) -> Colour {
         State::Good => Colour::Good,
         State::Warning => Colour::Warning,
         State::Bad | State::Away => Colour::Bad,
-        State::Skipped => Colour::Faint,
+        State::Skipped | State::Advice => Colour::Faint,
     }
 }

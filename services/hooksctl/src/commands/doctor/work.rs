@@ -9,7 +9,9 @@ use crate::output::fields::{number, text};
 use crate::output::quoted;
 use crate::server::Endpoint;
 use anyhow::Result;
+use hooks_core::config::SYSTEM_SOURCE;
 use serde_json::Value;
+use std::collections::BTreeSet;
 use time::format_description::well_known::Rfc3339;
 use time::{Duration, OffsetDateTime};
 
@@ -46,6 +48,25 @@ async fn deliveries(inspector: &Endpoint) -> Result<Vec<Finding>> {
         };
         findings.push(Finding::good("deliveries", brief.clone()).brief(brief));
     }
+    let without_secret: BTreeSet<String> = subscriptions
+        .iter()
+        .filter(|one| one["renews_signatures"] == false)
+        .filter_map(|one| text(one, "source"))
+        .collect();
+    findings.extend(without_secret.into_iter().map(|source| {
+        let detail = format!(
+            "{source}: late deliveries keep the provider's old signature, because ingest has not handed over the secret; \
+             check that ingest runs with this source and with HOOKS_SECRET_KEYS"
+        );
+        Finding::warning("deliveries", detail)
+    }));
+    if !subscriptions.is_empty() && subscriptions.iter().all(|one| one["source"] != SYSTEM_SOURCE) {
+        let advice = Finding::advice(
+            "alerts",
+            "nobody is told when a receiver fails; use the URL of a chat's webhook:",
+        );
+        findings.push(advice.command(format!("hooksctl push add {SYSTEM_SOURCE} URL --name alerts")));
+    }
     Ok(findings)
 }
 
@@ -73,14 +94,16 @@ async fn subscription(inspector: &Endpoint, one: &Value, alone: bool) -> Result<
         url.query_pairs_mut()
             .append_pair("subscription", one["id"].as_str().unwrap_or_default())
             .append_pair("state", state)
-            .append_pair("limit", "1");
+            // The newest ones may not have been sent yet.
+            .append_pair("limit", "20");
         let list = inspector.get_json(url, "deliveries").await?;
         let Some((newest, problem)) =
-            members(&list, "deliveries").first().and_then(|newest| Some((newest, last_problem(newest)?)))
+            members(&list, "deliveries").iter().find_map(|newest| Some((newest, last_problem(newest)?)))
         else {
             continue;
         };
         let event = format!("{}/{}", text(newest, "source").unwrap_or_default(), number(newest, "sequence"));
+        let problem = format!("{problem}{}", unreadable_secret(inspector, newest).await?);
         let to = if alone { String::new() } else { format!(" --to {}", quoted(&name)) };
         return Ok(Some(
             Finding::warning("deliveries", format!("{name}: {count} {state}, {problem}"))
@@ -88,6 +111,18 @@ async fn subscription(inspector: &Endpoint, one: &Value, alone: bool) -> Result<
         ));
     }
     Ok(None)
+}
+
+/// Only attempts show that a push-worker has other keys than ingest.
+async fn unreadable_secret(inspector: &Endpoint, delivery: &Value) -> Result<&'static str> {
+    let url = inspector.url(&["api", "deliveries", delivery["id"].as_str().unwrap_or_default()]);
+    let detail = inspector.get_json(url, "delivery").await?;
+    Ok(match members(&detail, "attempt_history").last() {
+        Some(last) if last["signature"] == "secret_unreadable" => {
+            "; the provider's signature was not renewed: give push-workers the same HOOKS_SECRET_KEYS as ingest"
+        }
+        _ => "",
+    })
 }
 
 /// Reports the sources that rejected requests within the last hour.

@@ -164,6 +164,7 @@ impl Courier {
         if let Some(event_id) = &message.event_id {
             request.add("X-Hooks-Event-Id", event_id);
         }
+        request.describe_event(message.event_type.as_deref(), message.path.as_deref().unwrap_or_default());
         if replay {
             request.add("X-Hooks-Replay", "1");
         }

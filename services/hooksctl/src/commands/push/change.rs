@@ -4,10 +4,9 @@ use super::settings::Settings;
 use super::show;
 use crate::commands::Usage;
 use crate::commands::confirm::confirm;
-use crate::commands::deliveries::report_outcome;
 use crate::options::Global;
 use crate::output::fields::{number, text};
-use crate::output::{counted, done, line, note, printable, quoted, stdout_is_terminal, step};
+use crate::output::{counted, done, line, note, printable, quoted, step};
 use crate::server::Endpoint;
 use crate::server::subscriptions::{self, about};
 use crate::target::spelled_out;
@@ -91,6 +90,7 @@ pub async fn add(global: &Global, args: AddArgs) -> Result<()> {
     let events = if made["where"].is_null() { events } else { format!("{events} that match the filter") };
     done(&format!("{events} go to {}", shown("url")));
     report_matches(&inspector, &made).await;
+    show::notes(&made).for_each(|text| note(&format!("\nNote: {text}.")));
     note("\nSigning secret (shown only once):");
     line(made.get("signing_secret").and_then(Value::as_str).unwrap_or_default())?;
     let test = format!("hooksctl push test {}", quoted(&shown("name")));
@@ -252,31 +252,6 @@ pub async fn rotate(global: &Global, args: RotateArgs) -> Result<()> {
     line(secret)
 }
 
-/// Send a test event to a push subscription
-///
-/// It is an event of the source hooks.system, and is delivered and signed like any other. On a terminal, the command waits
-/// for the result. Otherwise it prints the id of the delivery.
-///
-/// Talks to: the inspector.
-#[derive(Debug, clap::Args)]
-pub struct TestArgs {
-    /// Name or id
-    subscription: String,
-}
-
-pub async fn test(global: &Global, args: TestArgs) -> Result<()> {
-    let (inspector, id) = named(global, &args.subscription).await?;
-    let url = subscriptions::url(&inspector, &id, &["test"]);
-    let delivery = inspector.post_for_location(url, &json!({}), &about(&id)).await?;
-    if global.json {
-        return line(&json!({"delivery": delivery}).to_string());
-    }
-    if stdout_is_terminal() {
-        return report_outcome(&inspector, &delivery, 0).await;
-    }
-    line(&delivery)
-}
-
 /// Delete a push subscription
 ///
 /// Its pending deliveries are cancelled.
@@ -303,7 +278,7 @@ pub async fn remove(global: &Global, args: RemoveArgs) -> Result<()> {
     report(global, &id, "deleted", &args.subscription)
 }
 
-async fn named(global: &Global, called: &str) -> Result<(Endpoint, String)> {
+pub async fn named(global: &Global, called: &str) -> Result<(Endpoint, String)> {
     let inspector = global.inspector()?;
     let id = subscriptions::id_of(&inspector, called).await?;
     Ok((inspector, id))

@@ -5,6 +5,7 @@ mod change;
 mod plan;
 mod settings;
 mod show;
+mod test;
 
 use crate::options::Global;
 use anyhow::Result;
@@ -19,7 +20,7 @@ pub enum Command {
     Pause(change::PauseArgs),
     Resume(change::ResumeArgs),
     RotateSecret(change::RotateArgs),
-    Test(change::TestArgs),
+    Test(test::Args),
     Rm(change::RemoveArgs),
     Apply(apply::Args),
 }
@@ -33,7 +34,7 @@ pub async fn run(global: &Global, command: Command) -> Result<()> {
         Command::Pause(args) => change::pause(global, args).await,
         Command::Resume(args) => change::resume(global, args).await,
         Command::RotateSecret(args) => change::rotate(global, args).await,
-        Command::Test(args) => change::test(global, args).await,
+        Command::Test(args) => test::run(global, args).await,
         Command::Rm(args) => change::remove(global, args).await,
         Command::Apply(args) => apply::run(global, args).await,
     }

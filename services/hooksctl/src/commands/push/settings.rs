@@ -20,6 +20,16 @@ pub struct Settings {
     /// Any preset that can sign.
     #[arg(long, value_name = "SCHEME")]
     signing: Option<String>,
+    /// Renew the provider's signature of late events [default: true]
+    #[arg(
+        long,
+        num_args = 0..=1,
+        default_missing_value = "true",
+        value_name = "BOOL",
+        hide_possible_values = true,
+        hide_short_help = true
+    )]
+    resign: Option<bool>,
     /// Concurrent requests [default: 10]
     #[arg(long, value_name = "N")]
     max_in_flight: Option<i32>,

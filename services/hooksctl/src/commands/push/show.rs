@@ -2,7 +2,9 @@
 
 use crate::options::Global;
 use crate::output::fields::{List, facts, number, text, time};
-use crate::output::{Colour, Column, Mark, Paint, is_unicode, line, note, printable, prose, with_commands};
+use crate::output::{
+    Colour, Column, Mark, Paint, is_unicode, line, note, printable, prose, quoted, step, with_commands,
+};
 use crate::server::Endpoint;
 use crate::server::subscriptions;
 use anyhow::Result;
@@ -135,6 +137,12 @@ pub async fn print(global: &Global, inspector: &Endpoint, one: &Value) -> Result
         .await?;
     line(&format!("{name}    {}", status(one)))?;
     prose(&text(&standing, "why").unwrap_or_default())?;
+    if let Some(delivery) = text(&standing, "blocked_by") {
+        line(&step("See what blocks it", &format!("hooksctl deliveries show {delivery}")))?;
+    }
+    if one["state"] == "active" && !one["failing_since"].is_null() && number(one, "open") > 0 {
+        line(&step("Send the backlog now", &send_backlog(&shown("name"))))?;
+    }
     line("")?;
     facts(&[
         ("Source", shown("source")),
@@ -153,6 +161,11 @@ pub async fn print(global: &Global, inspector: &Endpoint, one: &Value) -> Result
         ("Id", id),
     ])?;
     notes(one).try_for_each(|text| prose(&format!("\n{text}")))
+}
+
+/// The command that makes the waiting deliveries of a subscription due.
+fn send_backlog(name: &str) -> String {
+    format!("hooksctl deliveries retry --subscription {} --state pending --yes", quoted(name))
 }
 
 fn limits(one: &Value) -> String {

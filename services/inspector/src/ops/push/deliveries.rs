@@ -10,6 +10,7 @@ use serde::Serialize;
 use serde_json::json;
 use std::collections::BTreeMap;
 use time::OffsetDateTime;
+use tokio_postgres::Row;
 use tokio_postgres::types::ToSql;
 
 pub use super::detail::{Detail, show, show_all};
@@ -29,12 +30,16 @@ pub struct Filter {
     /// Status of the last attempt.
     pub status: Option<i32>,
     pub ids: Option<Vec<String>>,
+    /// `failed` or `pending`.
+    pub state: Option<String>,
 }
 
 /// What a bulk action did, or would do.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 pub struct Plan {
     pub count: i64,
+    /// How many of them are pending. The others have failed.
+    pub pending: i64,
     /// When the oldest of the events was received.
     #[serde(with = "time::serde::rfc3339::option")]
     pub oldest: Option<OffsetDateTime>,
@@ -71,19 +76,28 @@ pub async fn retry(session: &Session, actor: &str, id: &str) -> Result<(), Opera
 /// Counts what [`retry_where`] would replay. The count includes deliveries whose event is gone; the replay skips them.
 pub async fn plan_retry(session: &Session, filter: &Filter) -> Result<Plan, OperatorError> {
     let mut plan = Plan::default();
-    for row in session.rows(PLAN_RETRY, &filter.params()).await? {
+    for row in plan_rows(session, filter).await? {
         plan.add(row.get("count"), row.get("oldest"));
         plan.add(0, row.get("newest"));
+        plan.pending += if row.get::<_, &str>("state") == "pending" { row.get("count") } else { 0 };
     }
     Ok(plan)
 }
 
-/// Replays every failed delivery that matches the filter, in batches. Each batch has its own audit row, so everything
-/// is audited even if the action breaks off. If nothing matches, there is one audit row, too.
+async fn plan_rows(session: &Session, filter: &Filter) -> Result<Vec<Row>, OperatorError> {
+    Ok(session.rows(PLAN_RETRY, &[&filter.params()[..], &[&filter.state]].concat()).await?)
+}
+
+/// Retries every failed or waiting delivery that matches the filter, as [`retry`] does, in batches. Each batch has its own
+/// audit row, so everything is audited even if the action breaks off. If nothing matches, there is one audit row, too.
 pub async fn retry_where(session: &Session, actor: &str, filter: &Filter) -> Result<Plan, OperatorError> {
     let mut done = Plan::default();
-    for row in session.rows(PLAN_RETRY, &filter.params()).await? {
+    for row in plan_rows(session, filter).await? {
         let one = Filter { subscription: row.get("subscription_id"), ..filter.clone() };
+        if row.get::<_, &str>("state") == "pending" {
+            send_now(session, actor, &one, &mut done).await?;
+            continue;
+        }
         let mut behind = Some(String::new());
         while let Some(id) = behind {
             behind = replay_batch(session, actor, &one, &id, &mut done).await?;
@@ -94,6 +108,31 @@ pub async fn retry_where(session: &Session, actor: &str, filter: &Filter) -> Res
         audit_replayed(session, actor, filter, 0).await?;
     }
     Ok(done)
+}
+
+/// Makes the waiting deliveries of the filter's subscription due, for an attempt that does not count against their schedule. Lists
+/// them first, so that none is sent twice if it fails again meanwhile.
+async fn send_now(
+    session: &Session,
+    actor: &str,
+    filter: &Filter,
+    done: &mut Plan,
+) -> Result<(), OperatorError> {
+    let ids: Vec<String> =
+        session.rows(PICK_WAITING, &filter.params()).await?.iter().map(|row| row.get("id")).collect();
+    for ids in ids.chunks(BATCH as usize) {
+        let rows = transaction(session, async {
+            lock(session, filter.subscription.as_deref().unwrap_or_default()).await?;
+            session.run(CLOSE_CIRCUIT, &[&filter.subscription]).await?;
+            let rows = session.rows(SEND_NOW, &[&ids]).await?;
+            audit_replayed(session, actor, filter, rows.len() as i64).await.map(|()| rows)
+        })
+        .await?;
+        rows.iter().for_each(|row| done.add(1, row.get("received_at")));
+        done.pending += rows.len() as i64;
+        notify_once(session, "!push").await;
+    }
+    Ok(())
 }
 
 async fn audit_replayed(
@@ -133,6 +172,7 @@ async fn replay_batch(
             }
         }
         if batch.count > 0 {
+            session.run(CLOSE_CIRCUIT, &[subscription]).await?;
             audit_replayed(session, actor, filter, batch.count).await?;
         }
         let full = picked.len() as i64 == BATCH;
@@ -157,6 +197,7 @@ pub async fn cancel(session: &Session, actor: &str, id: &str) -> Result<(), Oper
         if session.row(CANCEL_DELIVERY, &[&id]).await?.is_none() {
             return Err(OperatorError::NotCancellable { state: find(session, id).await?.state });
         }
+        session.run(END_FAILING, &[&found.subscription_id]).await?;
         audit(session, actor, "delivery.cancel", id, 1, None).await
     })
     .await
@@ -177,6 +218,7 @@ pub async fn cancel_where(
             lock(session, subscription).await?;
             let count =
                 session.rows(CANCEL_WHERE, &[&subscription, &from, &to, &source, &BATCH]).await?.len() as i64;
+            session.run(END_FAILING, &[&subscription]).await?;
             if count > 0 || cancelled == 0 {
                 audit(session, actor, "delivery.cancel_many", subscription, count, None).await?;
             }
@@ -188,6 +230,29 @@ pub async fn cancel_where(
             return Ok(cancelled);
         }
     }
+}
+
+/// Counts the events that a subscription has not reached yet. They are pending too, but have no delivery.
+pub async fn backlog(session: &Session, subscription: &str) -> Result<i64, OperatorError> {
+    Ok(session.row(COUNT_BACKLOG, &[&subscription]).await?.map_or(0, |row| row.get("behind")))
+}
+
+/// Skips the events that [`backlog`] counts, so that they get no delivery. Returns their number.
+pub async fn cancel_backlog(
+    session: &Session,
+    actor: &str,
+    subscription: &str,
+) -> Result<i64, OperatorError> {
+    transaction(session, async {
+        lock(session, subscription).await?;
+        let count = backlog(session, subscription).await?;
+        session.run(SKIP_BACKLOG, &[&subscription]).await?;
+        if count > 0 {
+            audit(session, actor, "delivery.cancel_many", subscription, count, None).await?;
+        }
+        Ok(count)
+    })
+    .await
 }
 
 #[derive(FromRow)]
@@ -202,7 +267,7 @@ async fn find(session: &Session, id: &str) -> Result<Found, OperatorError> {
 }
 
 impl Filter {
-    /// The parameters of `plan_retry`, which always reads failed deliveries.
+    /// The first parameters of `plan_retry`.
     fn params(&self) -> [&(dyn ToSql + Sync); 6] {
         [&self.subscription, &self.source, &self.from, &self.to, &self.status, &self.ids]
     }

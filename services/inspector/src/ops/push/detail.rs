@@ -52,6 +52,8 @@ pub struct Surroundings {
     pub in_flight: i32,
     /// Deliveries of the subscription that are sent before this one; 1001 means more than 1000.
     pub ahead: i64,
+    /// In an ordered subscription: the id of the delivery for which this one waits.
+    pub blocked_by: Option<String>,
     #[serde(skip)]
     now: OffsetDateTime,
     #[serde(skip)]
@@ -103,6 +105,7 @@ pub async fn show_all(
         let mut history: Vec<Attempt> =
             attempts.extract_if(.., |one| one.delivery_id == delivery.id).collect();
         let rejected = history.iter().find(|attempt| !attempt.late).filter(|last| last.is_rejected());
+        let rejected = rejected.filter(|last| last.signature.as_deref() != Some("renewed"));
         let stale_signature = match rejected.filter(|_| surroundings.signing == "hooks") {
             Some(last) => signature_age(session, &delivery, last.started_at).await?,
             None => None,

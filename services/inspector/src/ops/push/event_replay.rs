@@ -6,7 +6,6 @@ use super::subscriptions::{self, Subscription};
 use super::work::{audit, lock_live};
 use crate::ops::filter::exclusions;
 use crate::store::events;
-use hooks_core::config::SYSTEM_SOURCE;
 use hooks_core::db::{Session, notify_once, transaction};
 use hooks_core::event_days::day_of;
 use hooks_core::ids;
@@ -101,7 +100,7 @@ pub async fn replay_event(
     };
     let mut replayed = Replayed { listeners: to.listeners, filtered_out, ..Replayed::default() };
     for id in &ids {
-        match push_found(session, actor, id, (source, sequence, received_at), "event.replay").await {
+        match push_found(session, actor, id, (source, sequence, received_at)).await {
             Ok(delivery) => replayed.deliveries.push(delivery),
             Err(OperatorError::UnderWay) if ids.len() > 1 => replayed.under_way.push(id.clone()),
             Err(error) => return Err(error),
@@ -137,39 +136,11 @@ async fn matching(
 }
 
 /// Queues an event for a subscription. Returns the id of the delivery.
-async fn push_one(
-    session: &Session,
-    actor: &str,
-    subscription: &str,
-    source: &str,
-    sequence: i64,
-    action: &str,
-) -> Result<String, OperatorError> {
-    let received_at = find(session, source, sequence).await?;
-    let delivery = push_found(session, actor, subscription, (source, sequence, received_at), action).await?;
-    notify_once(session, "!push").await;
-    Ok(delivery)
-}
-
-/// Sends a test event (type `subscription.test` on `hooks.system`) to a subscription. Returns the id of its delivery.
-pub async fn send_test(session: &Session, actor: &str, id: &str) -> Result<String, OperatorError> {
-    let event_id = ids::event_id(OffsetDateTime::now_utc());
-    let details = json!({"message": "a test event requested by an operator", "by": actor});
-    // Runs in its own transaction, so that appending to the log never waits for a cursor row.
-    subscriptions::show(session, id).await?;
-    let number: Option<i64> =
-        session.row(ANNOUNCE_TEST, &[&id, &event_id, &details]).await?.and_then(|row| row.get("number"));
-    let unavailable = || OperatorError::NoEvent { source_name: SYSTEM_SOURCE.to_owned(), sequence: 0 };
-    let number = number.ok_or_else(unavailable)?;
-    push_one(session, actor, id, SYSTEM_SOURCE, number, "push.test").await
-}
-
 async fn push_found(
     session: &Session,
     actor: &str,
     subscription: &str,
     (source, sequence, received_at): (&str, i64, OffsetDateTime),
-    action: &str,
 ) -> Result<String, OperatorError> {
     let id = ids::delivery_id(OffsetDateTime::now_utc());
     transaction(session, async {
@@ -177,7 +148,7 @@ async fn push_found(
         let row = session.row(REPLAY_EVENT, &[&subscription, &id, &source, &sequence, &received_at]).await?;
         let delivery: String = row.ok_or(OperatorError::UnderWay)?.get("id");
         let details = json!({"source": source, "sequence": sequence, "delivery": delivery});
-        audit(session, actor, action, subscription, 1, Some(details)).await?;
+        audit(session, actor, "event.replay", subscription, 1, Some(details)).await?;
         Ok(delivery)
     })
     .await

@@ -13,6 +13,7 @@ mod secret_form;
 pub mod secrets;
 mod statements;
 pub mod subscriptions;
+pub mod testing;
 mod work;
 
 pub use error::OperatorError;

@@ -13,6 +13,7 @@ hooks_core::statements! {
          order by id";
     pub(super) LOCK_CURSOR = include_str!("store/lock_cursor.sql");
     pub(super) SET_STATE = include_str!("store/set_state.sql");
+    pub(super) CLOSE_CIRCUIT = include_str!("store/close_circuit.sql");
     pub(super) DELETE_SUBSCRIPTION = include_str!("store/delete_subscription.sql");
     pub(super) LIST_SUBSCRIPTIONS = include_str!("store/list_subscriptions.sql");
     /// The subscription, event and state of a delivery.
@@ -21,6 +22,16 @@ hooks_core::statements! {
     pub(super) RETRY_DELIVERY = include_str!("store/retry_delivery.sql");
     pub(super) PLAN_RETRY = include_str!("store/plan_retry.sql");
     pub(super) PICK_FAILED = include_str!("store/pick_failed.sql");
+    pub(super) PICK_WAITING = include_str!("store/pick_waiting.sql");
+    /// Makes the pending deliveries among $1 due, in this order. They keep their place in the schedule.
+    pub(super) SEND_NOW =
+        "update deliveries d
+         set next_attempt_at = least(d.next_attempt_at, statement_timestamp() - (cardinality($1) - l.place) * interval '1 microsecond'),
+             cycle_attempts = greatest(0, d.cycle_attempts - (d.next_attempt_at > statement_timestamp())::int)
+         from (select id, place from unnest($1::text[]) with ordinality as w (id, place) join deliveries using (id)
+               where state = 'pending' order by id collate \"C\" for no key update of deliveries) l
+         where d.id = l.id
+         returning d.received_at";
     pub(super) RETRY_PICKED = include_str!("store/retry_picked.sql");
     /// Cancels a pending delivery. Requires the lock on the subscription's cursor row.
     pub(super) CANCEL_DELIVERY =
@@ -29,6 +40,19 @@ hooks_core::statements! {
          where id = $1 and state = 'pending'
          returning id";
     pub(super) CANCEL_WHERE = include_str!("store/cancel_where.sql");
+    /// How many events the subscription $1 has not reached yet.
+    pub(super) COUNT_BACKLOG = "select behind from subscription_backlog where subscription_id = $1";
+    /// Moves the cursor of the subscription $1 to the head. Requires the lock on its row.
+    pub(super) SKIP_BACKLOG =
+        "update subscription_cursors c set cursor = h.last_sequence from source_heads h
+         where c.subscription_id = $1 and h.source = c.source and c.cursor < h.last_sequence";
+    /// Without open deliveries, the subscription $1 is no longer failing: its next failure is a first one. Requires the lock on
+    /// its cursor row.
+    pub(super) END_FAILING =
+        "update subscription_cursors set failing_since = null
+         where subscription_id = $1 and failing_since is not null and (
+             select id from deliveries where subscription_id = $1 and state in ('pending', 'processing')
+             order by coalesce(claim_expires_at, next_attempt_at) limit 1) is null";
     pub(super) REPLAY_EVENT = include_str!("store/replay_event.sql");
     /// When an event was received, if it still exists. [$3, $4) is the day to search.
     pub(super) FIND_EVENT =
@@ -45,6 +69,11 @@ hooks_core::statements! {
     /// Records an operator's action, in its transaction.
     pub(super) WRITE_AUDIT =
         "insert into audit (actor, action, subject, affected, details) values ($1, $2, $3, $4, $5)";
-    /// Appends a test event to hooks.system. Returns its sequence.
-    pub(super) ANNOUNCE_TEST = "select append_system_event($1, 'subscription.test', $2, $3) as number";
+    pub(super) INSERT_TEST = "insert into subscription_tests (id, subscription_id) values ($1, $2)";
+    /// The test $1 of the subscription $2. Workers start it within a minute or never.
+    pub(super) SHOW_TEST =
+        "select id, requested_at, outcome, status, error, duration_ms, response, has_provider_signature,
+             case when outcome is not null then 'finished' when started_at is not null then 'sending'
+                 when requested_at > now() - interval '1 minute' then 'pending' else 'expired' end as state
+         from subscription_tests where id = $1 and subscription_id = $2";
 }

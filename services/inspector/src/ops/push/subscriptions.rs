@@ -8,10 +8,10 @@ use hooks_core::db::{FromRow, Session, notify_once, transaction};
 use hooks_core::ids;
 use hooks_core::sealed::{Keyring, Location};
 use hooks_core::{ExposeSecret as _, Secret};
-use hooks_push::FieldFault;
 use hooks_push::destination::origin;
 use hooks_push::destination::{Policy, Resolver};
 use hooks_push::settings::{NewSubscription, Settings, Start, StoredSettings, check_destination};
+use hooks_push::{FieldFault, backlog};
 use serde::Serialize;
 use serde_json::{Map, Value, json};
 use std::sync::Arc;
@@ -87,6 +87,13 @@ pub struct Subscription {
     /// Since when no request has succeeded.
     #[serde(with = "rfc3339::option")]
     pub failing_since: Option<OffsetDateTime>,
+    /// While it is failing: the HTTP status of the last response.
+    pub last_status: Option<i32>,
+    /// While it is failing: why the last try failed.
+    pub last_error: Option<String>,
+    /// Whether late deliveries get a renewed signature of the provider. False if they should, but ingest has not handed over
+    /// the secret. Null if the source or the settings do not allow it.
+    pub renews_signatures: Option<bool>,
 }
 
 fn or_invalid(faults: Vec<FieldFault>) -> Result<(), OperatorError> {
@@ -160,7 +167,7 @@ pub async fn show(session: &Session, id: &str) -> Result<Subscription, OperatorE
     found.ok_or_else(|| OperatorError::NoSubscription(id.to_owned()))
 }
 
-/// Changes settings. They apply to every attempt from now on.
+/// Changes settings. They apply to every attempt from now on. After a change of the URL, waiting deliveries are due.
 pub async fn update(
     session: &Session,
     desk: &Desk,
@@ -177,7 +184,7 @@ pub async fn update(
         faults.extend(check_destination(&wanted.url, &desk.policy, &desk.resolver).await.err());
     }
     or_invalid(faults)?;
-    transaction(session, async {
+    let has_new_url = transaction(session, async {
         lock(session, id).await?;
         let present = show(session, id).await?;
         let wanted = changed(&present)?;
@@ -185,9 +192,17 @@ pub async fn update(
             check_present_secret(session, desk, id, &wanted.signing).await?;
         }
         write_settings(session, id, &wanted).await?;
-        audit(session, &desk.actor, "push.update", id, 1, Some(without_credentials(changes))).await
+        audit(session, &desk.actor, "push.update", id, 1, Some(without_credentials(changes))).await?;
+        let has_new_url = wanted.url != present.settings.url;
+        if has_new_url {
+            session.run(CLOSE_CIRCUIT, &[&id]).await?;
+        }
+        Ok::<_, OperatorError>(has_new_url)
     })
     .await?;
+    if has_new_url {
+        backlog::restart(session, id).await?;
+    }
     notify_once(session, "!push").await;
     show(session, id).await
 }
@@ -234,7 +249,10 @@ pub async fn pause(
 
 /// Resumes a paused or disabled subscription. Earlier failures no longer delay its requests.
 pub async fn resume(session: &Session, actor: &str, id: &str) -> Result<(), OperatorError> {
-    set_state(session, actor, id, "active", None).await
+    set_state(session, actor, id, "active", None).await?;
+    backlog::restart(session, id).await?;
+    notify_once(session, "!push").await;
+    Ok(())
 }
 
 async fn set_state(
@@ -252,9 +270,7 @@ async fn set_state(
         let details = reason.map(|reason| json!({"reason": reason}));
         audit(session, actor, &format!("push.{state}"), id, 1, details).await
     })
-    .await?;
-    notify_once(session, "!push").await;
-    Ok(())
+    .await
 }
 
 /// Deletes a subscription and cancels its deliveries, even those being sent. Returns their number.

@@ -143,6 +143,9 @@ pub fn requests(route: &Route, places: &Places) -> Option<Vec<String>> {
                 .map(|id| route.path.replace("{id}", id))
                 .to_vec(),
         ),
+        "/push-subscriptions/{id}/tests/{test}" | "/push/{id}/tests/{test}" => {
+            Some(vec![route.path.replace("{id}", "sub_busy").replace("{test}", "none")])
+        }
         "/sources/{name}" => Some(["alpha", "theta"].map(|name| route.path.replace("{name}", name)).to_vec()),
         "/sources/{source}/filter" => Some(
             ["alpha", "theta"]

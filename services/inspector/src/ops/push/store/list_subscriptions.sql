@@ -5,7 +5,10 @@ select s.id, s.source, s.url as target_url, to_jsonb(s) - '{secret, previous_sec
     case when s.previous_secret_until > clock_timestamp() then s.previous_secret_until end as previous_secret_until,
     c.state, c.state_reason, c.state_by, c.state_at, case when c.state <> 'active' then c.state_at end as paused_at,
     c.cursor, n.behind, n.open, n.behind + n.open as queue_depth, n.failed, c.strikes as consecutive_failures, c.probe_at,
-    c.failing_since
+    c.failing_since, case when c.failing_since is not null then c.last_status end as last_status,
+    case when c.failing_since is not null then c.last_error end as last_error,
+    (select r.has_secrets or s.updated_at > now() - interval '10 seconds' from renewing_subscriptions r where r.id = s.id)
+        as renews_signatures
 from push_subscriptions s
 join subscription_cursors c on c.subscription_id = s.id
 cross join lateral (

@@ -5,7 +5,11 @@ select d.id, d.lost_claims, d.unsent, d.unsent_because, clock_timestamp() as now
         where d.state = 'pending' and a.subscription_id = d.subscription_id and a.state in ('pending', 'processing')
             and case when s.ordered then a.sequence < d.sequence else
                 coalesce(a.claim_expires_at, a.next_attempt_at) < d.next_attempt_at end
-        limit 1001) x) as ahead
+        limit 1001) x) as ahead,
+    case when s.ordered and d.state = 'pending' then (
+        select (array_agg(a.id order by a.sequence))[1] from deliveries a
+        where a.subscription_id = d.subscription_id and a.state in ('pending', 'processing') and a.sequence < d.sequence)
+    end as blocked_by
 from deliveries d
 join push_subscriptions s on s.id = d.subscription_id
 join subscription_cursors c on c.subscription_id = d.subscription_id

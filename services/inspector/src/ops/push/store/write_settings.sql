@@ -2,9 +2,9 @@
 -- ends the overlap of a rotated secret: the old secret may not fit the new scheme, and the receiver must be
 -- reconfigured anyway. A changed filter applies to the events after the cursor, which must be locked.
 update push_subscriptions s
-set (name, url, "where", signing, max_in_flight, rate, ordered, on_failure, preserve_method, forward_credentials,
+set (name, url, "where", signing, resign, max_in_flight, rate, ordered, on_failure, preserve_method, forward_credentials,
     keep_proxy_headers, record_response, retry, previous_secret, previous_secret_until, updated_at) = (
-        select n.name, n.url, n."where", n.signing, n.max_in_flight, n.rate, n.ordered, n.on_failure, n.preserve_method,
+        select n.name, n.url, n."where", n.signing, n.resign, n.max_in_flight, n.rate, n.ordered, n.on_failure, n.preserve_method,
             n.forward_credentials, n.keep_proxy_headers, n.record_response, n.retry,
             case when n.signing = s.signing then s.previous_secret end,
             case when n.signing = s.signing then s.previous_secret_until end, clock_timestamp()

@@ -1,0 +1,125 @@
+//! Renews the provider's signature of late deliveries (README.md, "Late deliveries").
+
+use crate::store::StoredDefinition;
+use hooks_core::event::Event;
+use hooks_core::sealed::{Keyring, Location};
+use hooks_verify::{Renewer, Request};
+use serde_json::Value;
+use std::sync::OnceLock;
+use time::{Duration, OffsetDateTime};
+
+/// How long ingest may take to hand over secrets after a subscription or its own configuration has changed.
+const HAND_OVER: Duration = Duration::MINUTE;
+
+/// What became of a provider's signature that was too old.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Signature {
+    Renewed,
+    /// Ingest has not handed over the secret.
+    SecretMissing,
+    /// This worker does not have the key with which ingest has encrypted the secret.
+    SecretUnreadable,
+}
+
+impl Signature {
+    /// The stored name.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::Renewed => "renewed",
+            Self::SecretMissing => "secret_missing",
+            Self::SecretUnreadable => "secret_unreadable",
+        }
+    }
+}
+
+/// The secrets are probably about to arrive.
+#[derive(Debug)]
+pub struct WaitForSecrets;
+
+/// The signatures that a subscription renews, and the secrets for that.
+#[derive(Debug)]
+pub struct Renewal {
+    source: String,
+    /// `sources.renew_after`.
+    after: Value,
+    keyring: Keyring,
+    sealed: Option<Vec<u8>>,
+    /// Decrypted only when it is needed.
+    renewer: OnceLock<Result<Renewer, Signature>>,
+    /// The times of the database: when ingest read the secrets, when the subscription changed, and now.
+    configured_at: Option<OffsetDateTime>,
+    updated_at: OffsetDateTime,
+    read_at: OffsetDateTime,
+}
+
+impl Renewal {
+    /// Returns None if the subscription renews no signatures.
+    pub fn of(stored: &StoredDefinition, keyring: &Keyring) -> Option<Self> {
+        let settings = &stored.stored.settings;
+        let has_scheme = stored.renew_after.as_object().is_some_and(|schemes| !schemes.is_empty());
+        (has_scheme && settings.resign && settings.signing == "hooks").then(|| Self {
+            source: stored.source.clone(),
+            after: stored.renew_after.clone(),
+            keyring: keyring.clone(),
+            sealed: stored.for_renewal.clone(),
+            renewer: OnceLock::new(),
+            configured_at: stored.configured_at,
+            updated_at: stored.updated_at,
+            read_at: stored.read_at,
+        })
+    }
+
+    pub fn renewer(&self) -> Result<&Renewer, Signature> {
+        let open = || {
+            let sealed = self.sealed.as_ref().ok_or(Signature::SecretMissing)?;
+            let opened = self.keyring.open(sealed, Location::for_renewal(&self.source));
+            opened.map(|secrets| Renewer::read(&secrets)).map_err(|_| Signature::SecretUnreadable)
+        };
+        self.renewer.get_or_init(open).as_ref().map_err(|why| *why)
+    }
+
+    /// Whether the subscription is so new that ingest may not have noticed it.
+    pub fn is_new(&self) -> bool {
+        self.read_at - self.updated_at < HAND_OVER
+    }
+
+    /// Renews the signature in the headers of an event that has passed `scheme`, if it is old enough. Returns None if it needs
+    /// no renewal or must not get one.
+    pub fn renew(
+        &self,
+        event: &mut Event,
+        scheme: Option<i64>,
+        now: OffsetDateTime,
+    ) -> Result<Option<Signature>, WaitForSecrets> {
+        let is_old = |scheme: &i64| {
+            let age = event.provider_timestamp.map(|signed_at| (now - signed_at).as_seconds_f64());
+            age.zip(self.after[scheme.to_string()].as_f64()).is_some_and(|(age, after)| age > after)
+        };
+        // An operator can replay the events of any source to a subscription. These secrets vouch for only one.
+        let Some(scheme) = scheme.filter(is_old).filter(|_| event.source == self.source) else {
+            return Ok(None);
+        };
+        let target = String::from_utf8_lossy(&event.target);
+        let request = Request {
+            method: &event.method,
+            target: &target,
+            headers: &event.headers,
+            body: &event.body,
+            remote_addr: None,
+        };
+        let renewed =
+            self.renewer().and_then(|one| one.renew(scheme, &request, now).ok_or(Signature::SecretMissing));
+        // Ingest may have verified the event with a secret that it has not handed over yet.
+        let may_be_behind =
+            self.read_at - event.received_at < HAND_OVER && self.configured_at < Some(event.received_at);
+        match renewed {
+            Ok(renewed) if renewed.has_same_secret || !may_be_behind => {
+                event.headers = renewed.headers;
+                Ok(Some(Signature::Renewed))
+            }
+            Err(Signature::SecretUnreadable) => Ok(Some(Signature::SecretUnreadable)),
+            Err(why) if !may_be_behind && !self.is_new() => Ok(Some(why)),
+            _ => Err(WaitForSecrets),
+        }
+    }
+}

@@ -1,0 +1,104 @@
+//! Sends the tests that operators request. A test is a single request. It changes nothing but its own row.
+
+use crate::attempt::{self, Ended};
+use crate::context::Context;
+use crate::definition::Definition;
+use crate::outgoing::Label;
+use crate::store::{self, Test};
+use bytes::Bytes;
+use hooks_core::db::{ListenState, StoreError};
+use hooks_core::event::Event;
+use hooks_verify::{Message, Renewer};
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+use time::OffsetDateTime;
+use tokio::task::JoinSet;
+
+/// The body is fixed, so that nobody can have the provider's secret sign something else. Chat services show `text`.
+const BODY: &[u8] = br#"{"type":"hooks.test","text":"This is a test from hooks."}"#;
+const TYPE: &str = "hooks.test";
+/// How many tests a worker sends at the same time.
+const CONCURRENCY: usize = 16;
+/// How long a test of a new subscription waits for the provider's secret. Ingest looks every two seconds.
+const WAIT_FOR_SECRETS: Duration = Duration::from_secs(5);
+
+/// Runs until shutdown.
+pub async fn run(context: Arc<Context>, listen: ListenState) {
+    let mut sending = JoinSet::new();
+    loop {
+        while sending.try_join_next().is_some() {}
+        let start = async {
+            Ok::<_, StoreError>(
+                store::start_tests(&*context.pool.get().await?, CONCURRENCY - sending.len()).await?,
+            )
+        };
+        match start.await {
+            Ok(tests) => tests.into_iter().for_each(|test| drop(sending.spawn(send(context.clone(), test)))),
+            Err(error) => log::debug!("cannot look for tests: {error}"),
+        }
+        tokio::select! {
+            () = context.new_tests.notified() => {}
+            () = tokio::time::sleep(listen.poll_interval().max(Duration::from_secs(1))) => {}
+            () = context.shutdown.wait() => return,
+        }
+    }
+}
+
+async fn send(context: Arc<Context>, test: Test) {
+    if let Err(error) = try_send(&context, &test).await {
+        log::warn!(subscription = test.definition.id.as_str(); "cannot store the result of a test: {error}");
+    }
+}
+
+async fn try_send(context: &Context, test: &Test) -> Result<(), StoreError> {
+    let definition = Definition::read(&test.definition, context);
+    let renewer = definition.renewal.as_ref().and_then(|renewal| renewal.renewer().ok());
+    let is_new = definition.renewal.as_ref().is_some_and(|renewal| renewal.is_new());
+    if renewer.is_none() && is_new && test.definition.read_at - test.requested_at < WAIT_FOR_SECRETS {
+        return Ok(store::postpone_test(&*context.pool.get().await?, &test.id).await?);
+    }
+    let began = Instant::now();
+    let mut is_signed = false;
+    let exchange = async {
+        let destination = attempt::resolve(context, &definition).await?;
+        let mut event = event_of(test);
+        is_signed = renewer.is_some_and(|renewer| sign(&mut event, renewer, context.seams.clock.now()));
+        Ok::<_, Ended>(attempt::send(context, &definition, destination, &event, Label::Test).await)
+    };
+    let (Ok(ended) | Err(ended)) = exchange.await;
+    let duration = began.elapsed();
+    Ok(store::finish_test(&*context.pool.get().await?, &test.id, &ended, duration, is_signed).await?)
+}
+
+fn event_of(test: &Test) -> Event {
+    Event {
+        source: test.definition.source.clone(),
+        sequence: 0,
+        received_at: test.requested_at,
+        event_id: test.id.clone(),
+        provider_id: None,
+        event_type: Some(TYPE.to_owned()),
+        provider_timestamp: None,
+        method: "POST".to_owned(),
+        target: format!("/ingest/{}", test.definition.source).into_bytes(),
+        headers: vec![(b"Content-Type".to_vec(), b"application/json".to_vec())],
+        exact: true,
+        remote_addr: None,
+        body: Bytes::from_static(BODY),
+        body_sha256: Vec::new(),
+    }
+}
+
+/// Adds the provider's signature. Returns false if the scheme cannot sign a test.
+fn sign(event: &mut Event, renewer: &Renewer, now: OffsetDateTime) -> bool {
+    let url = String::from_utf8_lossy(&event.target);
+    let message =
+        Message { method: "POST", url: &url, body: BODY, id: &event.event_id, event_type: Some(TYPE), now };
+    let Some(signed) = renewer.sign(&message).ok().filter(|signed| signed.body.is_none()) else {
+        return false;
+    };
+    event.headers.extend(
+        signed.headers.into_iter().chain(signed.defaults).map(|(name, value)| (name.into(), value.into())),
+    );
+    true
+}
