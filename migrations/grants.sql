@@ -79,7 +79,7 @@ grant select (id, name, source, signing, max_in_flight, rate, ordered, on_failur
     on push_subscriptions to hooks_reports;
 revoke select on subscription_cursors from hooks_reports;
 grant select (subscription_id, source, cursor, state, state_reason, state_by, state_at, last_served, failing_since, last_failure_at,
-    last_status, recovered_at) on subscription_cursors to hooks_reports;
+    last_status, recovered_at, consecutive_failures, window_size, window_reason, backoff_until) on subscription_cursors to hooks_reports;
 grant select (id, subscription_id, source, sequence, received_at, state, attempts, next_attempt_at, replayed, failure,
     created_at, completed_at) on deliveries to hooks_reports;
 grant select (delivery_id, number, started_at, duration_ms, outcome, status, late) on attempts to hooks_reports;

@@ -45,6 +45,8 @@ const SHAPES: [Shape; 9] = [
 pub const FULL: Shape = shape(64, SOURCES, 1);
 /// As much as one source can take.
 pub const ONE_SOURCE: Shape = shape(64, 1, 1);
+/// A few providers at once.
+pub const SIXTEEN: Shape = shape(16, 1, 1);
 /// A provider that sends some events twice.
 const RETRIED: Shape = Shape { duplicates: 5, ..ONE_SOURCE };
 
@@ -100,7 +102,7 @@ pub async fn run(options: &Options) {
     report.finish();
 }
 
-async fn with_ingest(relay: &Relay, shape: Shape, seconds: Duration) -> Values {
+pub async fn with_ingest(relay: &Relay, shape: Shape, seconds: Duration) -> Values {
     let (mut services, mut addresses) = (Vec::new(), Vec::new());
     for _ in 0..shape.processes {
         let service = relay.start("hooks-ingest").await;

@@ -5,7 +5,7 @@ use crate::relay::ADMIN;
 use hooks_testkit::sign;
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, LazyLock};
+use std::sync::{Arc, LazyLock, OnceLock};
 use std::time::{Duration, Instant};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
@@ -14,9 +14,20 @@ use tokio::task::JoinSet;
 
 pub const SECRET: &str = "whsec_AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8=";
 static NUMBER: AtomicU64 = AtomicU64::new(0);
+static GIVEN: OnceLock<Vec<Vec<u8>>> = OnceLock::new();
 
-/// A body of about 1.5 KB, similar to those of real providers.
+/// Makes [`body`] return these lines in turn.
+pub fn use_bodies(lines: Option<Arc<str>>) {
+    if let Some(lines) = lines {
+        GIVEN.get_or_init(|| lines.lines().filter(|line| !line.is_empty()).map(Vec::from).collect());
+    }
+}
+
+/// A body from `--bodies`, or one of about 1.5 KB, similar to those of real providers.
 pub fn body(number: u64) -> Vec<u8> {
+    if let Some(given) = GIVEN.get() {
+        return given[number as usize % given.len()].clone();
+    }
     static PARTS: LazyLock<Vec<String>> = LazyLock::new(|| {
         let filler: String =
             (0..31).map(|n| format!(r#""field_{n}":"value # of an ordinary event","#)).collect();

@@ -1,13 +1,14 @@
 //! Benchmarks. Each compares the product with a baseline. The two are measured in turn within one run, because other
 //! load on the machine then affects both. Rely on the ratios, not on the absolute numbers.
 //!
-//! `cargo build --release --workspace && ./target/release/bench ingest`
+//! `cargo build --release --workspace && ./target/release/bench defaults`
 
 mod backfill;
 mod chart;
 mod cpu;
+mod defaults;
+mod distance;
 mod fanout;
-mod filter;
 mod growth;
 mod idle;
 mod ingest;
@@ -18,12 +19,10 @@ mod options;
 mod outbox;
 mod push;
 mod push_filter;
-mod push_latency;
 mod receiver;
 mod relay;
 mod report;
 mod search_index;
-mod snapshot;
 mod tail_latency;
 mod verify;
 
@@ -32,6 +31,7 @@ use options::{Options, Scenario};
 
 fn main() {
     let options = Options::read();
+    load::use_bodies(options.bodies.clone());
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build();
     runtime.expect("a runtime").block_on(async {
         if options.scenario == Scenario::Quick {
@@ -47,17 +47,15 @@ fn main() {
 async fn run(options: &Options) {
     match options.scenario {
         Scenario::Backfill => backfill::run(options).await,
+        Scenario::Defaults => defaults::run(options).await,
         Scenario::Fanout => fanout::run(options).await,
-        Scenario::Filter => filter::run(options),
         Scenario::Growth => growth::run(options).await,
         Scenario::Idle => idle::run(options).await,
         Scenario::Ingest => ingest::run(options).await,
         Scenario::Outbox => outbox::run(options).await,
         Scenario::Push => push::run(options).await,
         Scenario::PushFilter => push_filter::run(options).await,
-        Scenario::PushLatency => push_latency::run(options).await,
         Scenario::SearchIndex => search_index::run(options).await,
-        Scenario::Snapshot => snapshot::run(options).await,
         Scenario::TailLatency => tail_latency::run(options).await,
         Scenario::Verify => verify::run(options),
         Scenario::Quick => {}

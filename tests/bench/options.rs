@@ -10,17 +10,15 @@ use std::time::Duration;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum Scenario {
     Backfill,
+    Defaults,
     Fanout,
-    Filter,
     Growth,
     Idle,
     Ingest,
     Outbox,
     Push,
     PushFilter,
-    PushLatency,
     SearchIndex,
-    Snapshot,
     TailLatency,
     Verify,
     /// Runs all others for a moment, to show that they work
@@ -32,13 +30,7 @@ impl Scenario {
     fn takes_builds(self) -> bool {
         !matches!(
             self,
-            Self::Filter
-                | Self::Growth
-                | Self::Outbox
-                | Self::PushFilter
-                | Self::SearchIndex
-                | Self::Verify
-                | Self::Quick
+            Self::Growth | Self::Outbox | Self::PushFilter | Self::SearchIndex | Self::Verify | Self::Quick
         )
     }
 
@@ -66,6 +58,9 @@ pub struct Options {
     /// Measure only the cases whose name ends with this text; can be repeated
     #[arg(long, value_name = "TEXT")]
     pub only: Vec<String>,
+    /// Send these bodies, one per line, instead of generated ones
+    #[arg(long, value_name = "FILE", value_parser = bodies)]
+    pub bodies: Option<Arc<str>>,
     /// Also measure another build: the directory with its programs
     #[arg(long, value_name = "DIR", value_parser = directory)]
     pub against: Option<String>,
@@ -98,6 +93,9 @@ impl Options {
         let options = Self::parse();
         let refused = match options.scenario {
             one if options.beside.is_some() && !one.takes_servers() => "--beside",
+            Scenario::PushFilter | Scenario::SearchIndex | Scenario::Quick if options.bodies.is_some() => {
+                "--bodies"
+            }
             one if options.against.is_some() && !one.takes_builds() => "--against",
             _ => return options,
         };
@@ -153,6 +151,15 @@ fn peer(text: &str) -> Result<(String, SocketAddr), &'static str> {
     let parts =
         text.split_once('=').and_then(|(name, address)| Some((name.to_owned(), address.parse().ok()?)));
     parts.ok_or("expected a name and an IP address with a port, such as nchan=127.0.0.1:8090")
+}
+
+fn bodies(path: &str) -> Result<Arc<str>, std::io::Error> {
+    let text = std::fs::read_to_string(path)?;
+    if text.trim().is_empty() {
+        Err(std::io::Error::other("expected one body per line"))
+    } else {
+        Ok(text.into())
+    }
 }
 
 fn template(path: &str) -> Result<Arc<str>, std::io::Error> {

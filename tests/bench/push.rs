@@ -11,7 +11,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-pub const BACKLOG: usize = 50_000;
+const BACKLOG: usize = 50_000;
 const PATIENCE: Duration = Duration::from_secs(300);
 
 pub async fn run(options: &Options) {

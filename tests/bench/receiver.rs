@@ -1,15 +1,25 @@
-//! A receiver of push deliveries that answers 200.
+//! A receiver of push deliveries.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::{TcpListener, TcpStream};
+use tokio::net::{TcpSocket, TcpStream};
 
 /// Starts a receiver. It calls `arrived` with the head of every request, and waits for the returned time before it
-/// answers.
+/// answers 200.
 pub async fn start(arrived: impl Fn(&str) -> Duration + Send + Sync + 'static) -> SocketAddr {
-    let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
+    start_at(0, move |head| (arrived(head), 200)).await
+}
+
+/// As [`start`], on this port or, with 0, on any. `arrived` also returns the status.
+pub async fn start_at(
+    port: u16,
+    arrived: impl Fn(&str) -> (Duration, u16) + Send + Sync + 'static,
+) -> SocketAddr {
+    let socket = TcpSocket::new_v4().expect("a socket");
+    socket.set_reuseaddr(true).and_then(|()| socket.bind(([127, 0, 0, 1], port).into())).expect("a port");
+    let listener = socket.listen(4096).expect("a listener");
     let address = listener.local_addr().expect("its address");
     let arrived = Arc::new(arrived);
     tokio::spawn(async move {
@@ -20,7 +30,7 @@ pub async fn start(arrived: impl Fn(&str) -> Duration + Send + Sync + 'static) -
     address
 }
 
-async fn answer(mut stream: TcpStream, arrived: Arc<impl Fn(&str) -> Duration>) {
+async fn answer(mut stream: TcpStream, arrived: Arc<impl Fn(&str) -> (Duration, u16)>) {
     let mut buffer = Vec::with_capacity(8192);
     loop {
         let Some(end) = memchr::memmem::find(&buffer, b"\r\n\r\n") else {
@@ -38,11 +48,15 @@ async fn answer(mut stream: TcpStream, arrived: Arc<impl Fn(&str) -> Duration>) 
             }
         }
         buffer.drain(..whole);
-        let pause = arrived(&head);
+        let (pause, status) = arrived(&head);
         if !pause.is_zero() {
             tokio::time::sleep(pause).await;
         }
-        if stream.write_all(b"HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n").await.is_err() {
+        if stream
+            .write_all(format!("HTTP/1.1 {status} \r\nContent-Length: 0\r\n\r\n").as_bytes())
+            .await
+            .is_err()
+        {
             return;
         }
     }

@@ -1,7 +1,7 @@
 //! A relay to measure: a database on a real disk, and the services as processes.
 
 use crate::meter::Meter;
-use crate::{cpu, load};
+use crate::{cpu, distance, load};
 use hooks_testkit::config::ConfigFile;
 use hooks_testkit::db::TestDb;
 use hooks_testkit::pg::{Cluster, Options};
@@ -42,6 +42,8 @@ pub struct Relay {
     pub config: ConfigFile,
     /// The prefix of the programs: empty for this build.
     pub folder: String,
+    /// The port of the database, and the one through which services reach it.
+    pub ports: (u16, u16),
 }
 
 impl Relay {
@@ -70,11 +72,25 @@ impl Relay {
             let hash = Sha256::digest(token.as_bytes()).to_vec();
             database.execute(sql, &[&uuid::Uuid::new_v4(), &kind, &scope, &hash]).await;
         }
-        Self { client: database.client().await, database, config: config(""), folder: folder.to_owned() }
+        let ports = (cluster.port(), cluster.port());
+        Self {
+            client: database.client().await,
+            database,
+            config: config(""),
+            folder: folder.to_owned(),
+            ports,
+        }
+    }
+
+    /// Adds this time to every round trip between the services and the database.
+    pub fn at_distance(self, round_trip: Duration) -> Self {
+        Self { ports: (self.ports.0, distance::proxy(self.ports.0, round_trip)), ..self }
     }
 
     pub async fn start(&self, binary: &str) -> Service {
-        start(&format!("{}{binary}", self.folder), &self.database, &self.config).await
+        let (name, url) = self.database.env_for(&role_of(binary));
+        let url = url.replace(&format!(":{}/", self.ports.0), &format!(":{}/", self.ports.1));
+        launch(&format!("{}{binary}", self.folder), (name, url), &self.config).await
     }
 
     /// Measures PostgreSQL and these services.
@@ -114,8 +130,14 @@ pub fn config(more: &str) -> ConfigFile {
 }
 
 pub async fn start(binary: &str, database: &TestDb, config: &ConfigFile) -> Service {
-    let name = binary.rsplit('/').next().unwrap_or(binary);
-    let (name, url) = database.env_for(&name.trim_start_matches("hooks-").replace('-', "_"));
+    launch(binary, database.env_for(&role_of(binary)), config).await
+}
+
+fn role_of(binary: &str) -> String {
+    binary.rsplit('/').next().unwrap_or(binary).trim_start_matches("hooks-").replace('-', "_")
+}
+
+async fn launch(binary: &str, (name, url): (String, String), config: &ConfigFile) -> Service {
     let launch = Launch::service(binary).config(config.path()).env(name, url).env(KEYS.0, KEYS.1);
     launch.start_ready(START).await
 }

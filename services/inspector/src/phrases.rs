@@ -36,10 +36,10 @@ pub fn counted(n: impl Into<i64>, noun: &str) -> String {
     }
 }
 
-/// The status of a subscription while its receiver's circuit is open.
-pub fn not_responding(failures: i32, wait: time::Duration) -> String {
-    let wait = duration(wait.as_seconds_f64().max(1.0));
-    format!("Not responding ({} in a row). Next try in {wait}.", counted(failures, "failure"))
+/// The status of a subscription while its window pauses.
+pub fn backing_off(reason: Option<&str>, wait: time::Duration) -> String {
+    let (wait, because) = (duration(wait.as_seconds_f64().max(1.0)), hooks_push::window::because(reason));
+    format!("Sending nothing for {wait}{because}.")
 }
 
 /// An HTTP status with its name, such as `503 Service Unavailable`.

@@ -1,13 +1,15 @@
 //! Assembles, starts and stops the service.
 
 use crate::APPLICATION;
+use crate::agenda::{self, Agenda};
 use crate::connect::Connector;
-use crate::context::{Context, LARGE_BODIES_KIB};
+use crate::context::{BODIES_KIB, Context};
 use crate::cut::Cut;
 use crate::filtering::Filtering;
 use crate::metrics::Metrics;
 use crate::seams::Seams;
 use crate::slot::Slots;
+use crate::window::{self, Windows};
 use crate::worker::{CLAIMS, Worker};
 use crate::{follow_up, incidents, record, store, testing};
 use actix_web::dev::{Server, ServerHandle};
@@ -87,6 +89,7 @@ pub async fn build(
     let maintenance_target = maintenance_target(&config)?;
     check_declared(&config)?;
     let policy = Policy::of(&config.push)?;
+    service::raise_descriptors();
     let sessions = config.push.max_connections - FIXED_SESSIONS;
     let pool = db::pool(&target, SessionOptions::service(APPLICATION), sessions, Duration::from_secs(3));
     let (mut skeleton, listener) =
@@ -110,10 +113,11 @@ pub async fn build(
         readiness: readiness.clone(),
         shutdown: shutdown.clone(),
         cut: Cut(cut_seen),
-        large_bodies: Arc::new(Semaphore::new(LARGE_BODIES_KIB)),
-        wake: Arc::new(Notify::new()),
-        new_events: Arc::new(Notify::new()),
-        new_tests: Arc::new(Notify::new()),
+        large_bodies: Arc::new(Semaphore::new(BODIES_KIB)),
+        agenda: Agenda::default(),
+        windows: Windows::new(config.push.attempt_timeout),
+        new_events: Notify::new(),
+        new_tests: Notify::new(),
         new_incidents: Notify::new(),
         public_url: config.public_url.clone(),
         records_errors: is_development(&|name| std::env::var(name).ok()),
@@ -124,8 +128,7 @@ pub async fn build(
     let listen_state = start_listening(&config, &context)?;
     let tasks = TaskTracker::new();
     let filtering = Filtering::new(context.clone(), listen_state.clone());
-    let worker =
-        Worker::new(context.clone(), listen_state.clone(), reports, follow_ups.clone(), tasks.clone());
+    let worker = Worker::new(context.clone(), reports, follow_ups.clone(), tasks.clone());
     let push = Push {
         worker: tokio::spawn(worker.run()),
         recorder: tokio::spawn(record::run(context.clone(), reported, follow_ups)),
@@ -136,6 +139,8 @@ pub async fn build(
     };
     skeleton.tasks.extend([
         filtering.start(),
+        tokio::spawn(agenda::scan(context.clone(), listen_state.clone())),
+        tokio::spawn(window::save(context.clone())),
         tokio::spawn(testing::run(context.clone(), listen_state)),
         tokio::spawn(incidents::run(context.clone())),
         watch_claims(context.clone(), readiness.clone()),
@@ -170,24 +175,22 @@ fn check_declared(config: &Config) -> Result<(), Refused> {
 fn start_listening(config: &Config, context: &Arc<Context>) -> Result<ListenState, Refused> {
     let Some(target) = Target::for_listening(config)? else { return Ok(ListenState::default()) };
     let (mut hints, state) = db::listen(target, "hooks-push-worker-listen");
-    let (wake, new_events, new_tests) =
-        (context.wake.clone(), context.new_events.clone(), context.new_tests.clone());
-    let shutdown = context.shutdown.clone();
+    let context = context.clone();
     tokio::spawn(async move {
         loop {
-            tokio::select! {
-                hint = hints.recv() => match hint {
-                    Some(hint) => {
-                        if matches!(hint, Hint::Push) {
-                            new_tests.notify_one();
-                        }
-                        wake.notify_one();
-                        new_events.notify_one();
-                    }
-                    None => return,
-                },
-                () = shutdown.wait() => return,
+            let hint = tokio::select! {
+                Some(hint) = hints.recv() => hint,
+                () = context.shutdown.wait() => return,
+            };
+            match hint {
+                Hint::Sources(sources) => context.agenda.add_sources(sources),
+                Hint::Push | Hint::Everything => {
+                    context.agenda.scan_now();
+                    context.new_tests.notify_one();
+                }
+                Hint::Replay | Hint::Tokens | Hint::Outbox => continue,
             }
+            context.new_events.notify_one();
         }
     });
     Ok(state)

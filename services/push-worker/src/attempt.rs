@@ -11,6 +11,7 @@ use crate::renewal::{Signature, WaitForSecrets};
 use crate::sender::Response;
 use crate::span;
 use crate::store::{self, Row};
+use crate::window::Sample;
 use futures_util::FutureExt;
 use hooks_core::event::Event;
 use hooks_push::destination::Unusable;
@@ -59,6 +60,8 @@ pub struct Ended {
     /// The beginning of the body.
     pub response: Vec<u8>,
     signature: Option<Signature>,
+    /// From sending the request to its response.
+    took: Duration,
 }
 
 impl Ended {
@@ -72,6 +75,7 @@ impl Ended {
             retry_after: None,
             response: Vec::new(),
             signature: None,
+            took: Duration::ZERO,
         }
     }
 
@@ -102,6 +106,12 @@ pub async fn deliver(context: &Context, job: Job) -> Report {
         0 if context.records_errors && ended.outcome != Outcome::Succeeded => RESPONSE_LIMIT,
         bytes => bytes.max(0) as usize,
     });
+    let sample = Sample {
+        status: ended.status,
+        took: ended.took,
+        retry_after: ended.retry_after,
+        is_retry: attempts > 1,
+    };
     let row = Row {
         delivery: job.claim.id.clone(),
         subscription: job.claim.subscription.clone(),
@@ -123,6 +133,7 @@ pub async fn deliver(context: &Context, job: Job) -> Report {
         claim: job.claim,
         definition: job.definition,
         was_healthy: job.was_healthy,
+        sample: job.ticket.filter(|_| ended.sent).zip(Some(sample)),
         slot: job.slot,
     }))
 }
@@ -153,7 +164,7 @@ async fn prepare(context: &Context, job: &Job) -> Result<(Event, Destination, Op
     still_ours(context, job).await?;
     let destination = resolve(context, &job.definition).await.map_err(Halt::Ended)?;
     let Some(renewal) = &job.definition.renewal else { return Ok((event, destination, None)) };
-    match renewal.renew(&mut event, job.fetched.verified_scheme, context.seams.clock.now()) {
+    match renewal.renew(&mut event, job.fetched.verified_scheme, job.claimed_at, context.seams.clock.now()) {
         Ok(signature) => Ok((event, destination, signature)),
         Err(WaitForSecrets) => {
             tokio::time::sleep(SECRETS_INTERVAL).await;
@@ -219,6 +230,7 @@ fn responded(context: &Context, response: &Response) -> Ended {
             .then(|| format!("the receiver responded with status {}", response.status)),
         retry_after: retry_after.and_then(|value| backoff::retry_after(value, context.seams.clock.now())),
         response: response.body[..response.body.len().min(RESPONSE_LIMIT)].to_vec(),
+        took: response.took,
         signature: None,
     }
 }
@@ -227,7 +239,7 @@ fn responded(context: &Context, response: &Response) -> Ended {
 async fn whole_event(context: &Context, job: &Job) -> Result<Event, Halt> {
     let mut event = job.fetched.event.clone();
     let Some(size) = job.fetched.missing else { return Ok(event) };
-    let kib = (size.unsigned_abs() as usize / 1024 + 1).min(crate::context::LARGE_BODIES_KIB) as u32;
+    let kib = (size.unsigned_abs() as usize / 1024 + 1).min(crate::context::BODIES_KIB) as u32;
     // The body owns the permit, so the memory stays reserved until the attempt ends.
     let room = context.large_bodies.clone().acquire_many_owned(kib).await.map_err(|_| Halt::GiveBack)?;
     let session = context.pool.get().await.map_err(|_| Halt::GiveBack)?;

@@ -1,9 +1,11 @@
 //! State that the tasks of a worker share.
 
+use crate::agenda::Agenda;
 use crate::cut::Cut;
 use crate::metrics::Metrics;
 use crate::seams::Seams;
 use crate::slot::Slots;
+use crate::window::Windows;
 use hooks_core::admin::Readiness;
 use hooks_core::config::PushSettings;
 use hooks_core::db::{Pool, Target};
@@ -15,8 +17,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use tokio::sync::{Notify, Semaphore};
 
-/// The maximum size of all large bodies in memory, in KiB.
-pub const LARGE_BODIES_KIB: usize = 128 << 10;
+/// The maximum size of the bodies in memory, in KiB: once for those that claims load, and once for larger ones.
+pub const BODIES_KIB: usize = 128 << 10;
 
 /// Shared by the claiming loop, the attempts and the recorder.
 #[derive(Debug)]
@@ -36,12 +38,12 @@ pub struct Context {
     pub cut: Cut,
     pub slots: Slots,
     pub large_bodies: Arc<Semaphore>,
-    /// Wakes the claiming loop when there may be new work.
-    pub wake: Arc<Notify>,
+    pub agenda: Agenda,
+    pub windows: Windows,
     /// Wakes the task that applies filters.
-    pub new_events: Arc<Notify>,
+    pub new_events: Notify,
     /// Wakes the task that sends tests.
-    pub new_tests: Arc<Notify>,
+    pub new_tests: Notify,
     /// Wakes the task that reports incidents.
     pub new_incidents: Notify,
     /// For the links in system events.

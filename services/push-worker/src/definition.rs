@@ -11,7 +11,7 @@ use hooks_core::{Invalid, Secret};
 use hooks_push::settings::Settings;
 use hooks_verify::Locations;
 
-/// A subscription. It is read with each claim, so that every attempt uses the current URL and secrets.
+/// A subscription. Each claim checks its version, so that every attempt uses the current URL and secrets.
 #[derive(Debug)]
 pub struct Definition {
     pub id: String,

@@ -5,7 +5,7 @@
 use crate::context::Context;
 use crate::job::Finished;
 use crate::outcome::{Outcome, Verdict};
-use crate::store::{self, Claimed, Health, HealthRules, LastFailure, Withheld};
+use crate::store::{self, Claimed, Health, LastFailure, Withheld};
 use hooks_core::config::SYSTEM_SOURCE;
 use hooks_core::db::{Session, StoreError, notify_once};
 use hooks_push::backlog;
@@ -21,10 +21,8 @@ pub const DELIVERY_FAILED: &str = "delivery.failed";
 /// The type of the event about a subscription that the worker disabled.
 pub const SUBSCRIPTION_DISABLED: &str = "subscription.disabled";
 
-/// The number of consecutive strikes that opens the circuit of a receiver.
-const OPEN_AFTER: i32 = 5;
-const FIRST_PAUSE: Duration = Duration::from_secs(5);
-const LONGEST_PAUSE: Duration = Duration::from_secs(300);
+/// The shortest time between updates. Each locks cursor rows, for which claims then wait.
+const UPDATE_INTERVAL: Duration = Duration::from_millis(50);
 /// How often to check for failures that were counted but not reported yet.
 const REPORT_INTERVAL: Duration = Duration::from_secs(20);
 
@@ -53,10 +51,16 @@ impl FollowUp {
             })),
             _ => None,
         };
+        // A recovery has given this delivery a new cycle, and the receiver rejects it although it accepts others. As a new outage,
+        // it would cause another alert and get another cycle after each good event, without end.
+        let is_event_at_fault = one.was_healthy
+            && claim.attempts > claim.spent
+            && !claim.replayed
+            && row.status.is_some_and(|status| !(200..300).contains(&status));
         Some(Self {
             subscription: claim.subscription.clone(),
             source: claim.source.clone(),
-            outcome: Some(row.outcome),
+            outcome: (!is_event_at_fault).then_some(row.outcome),
             last: LastFailure { status: row.status, error: row.error.clone() },
             failed,
         })
@@ -91,6 +95,9 @@ pub async fn run(context: Arc<Context>, mut follow_ups: mpsc::Receiver<FollowUp>
                 if let Err(error) = follow(&context, batch).await {
                     log::warn!("cannot update the health of receivers or report failures: {error}");
                 }
+                if count < 1000 {
+                    tokio::time::sleep(UPDATE_INTERVAL).await;
+                }
             }
             _ = report_due.tick() => {
                 if let Err(error) = report_withheld(&context).await {
@@ -103,23 +110,16 @@ pub async fn run(context: Arc<Context>, mut follow_ups: mpsc::Receiver<FollowUp>
 
 async fn follow(context: &Context, batch: Vec<FollowUp>) -> Result<(), StoreError> {
     let session = context.pool.get().await?;
-    let rules = HealthRules {
-        open_after: OPEN_AFTER,
-        first_pause: FIRST_PAUSE,
-        longest_pause: LONGEST_PAUSE,
-        disable_after: context.settings.disable_after,
-    };
     let health = health_by_subscription(&batch);
     let mut appended = false;
     if !health.is_empty() {
-        for subscription in store::update_health(&session, &rules, &health).await? {
+        for subscription in store::update_health(&session, context.settings.disable_after, &health).await? {
             let deliveries = backlog::restart(&session, &subscription).await?;
             log::info!(subscription, deliveries; "the receiver has recovered, sending its backlog");
             context.new_incidents.notify_one();
+            context.agenda.add(&subscription);
             notify_once(&session, "!push").await;
         }
-        // The circuit may have closed.
-        context.wake.notify_one();
     }
     for ((subscription, source), (count, details)) in failures(&batch) {
         appended |= report_failures(context, &session, &subscription, &source, count, &details).await?;
@@ -135,7 +135,7 @@ async fn follow(context: &Context, batch: Vec<FollowUp>) -> Result<(), StoreErro
     Ok(())
 }
 
-/// Summarises the results for each subscription. Their order matters, because a success resets the strikes.
+/// Summarises the results for each subscription. Their order matters, because a success resets the failures.
 fn health_by_subscription(batch: &[FollowUp]) -> Vec<(String, Health)> {
     let mut by_subscription: BTreeMap<&str, Health> = BTreeMap::new();
     for one in batch {
@@ -143,13 +143,8 @@ fn health_by_subscription(batch: &[FollowUp]) -> Vec<(String, Health)> {
         let health = by_subscription.entry(&one.subscription).or_default();
         if outcome == Outcome::Succeeded {
             *health = Health { succeeded: true, ..Health::default() };
-            continue;
-        }
-        health.failure = Some(one.last.clone());
-        if outcome.is_strike() {
-            health.strikes += 1;
         } else {
-            (health.strikes, health.answered) = (0, true);
+            (health.failures, health.last) = (health.failures + 1, one.last.clone());
         }
     }
     by_subscription.into_iter().map(|(id, health)| (id.to_owned(), health)).collect()

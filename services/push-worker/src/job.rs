@@ -3,8 +3,10 @@
 use crate::definition::Definition;
 use crate::slot::Slot;
 use crate::store::{Claimed, Fetched, Row};
+use crate::window::{Sample, Ticket};
 use std::sync::Arc;
 use std::time::Instant;
+use time::OffsetDateTime;
 
 /// A claimed delivery with everything that is needed to send it.
 #[derive(Debug)]
@@ -14,10 +16,14 @@ pub struct Job {
     /// Whether there were no recent failures at the time of the claim.
     pub was_healthy: bool,
     pub fetched: Fetched,
+    /// By the database's clock.
+    pub claimed_at: OffsetDateTime,
     /// The earliest possible end of the lease.
     pub lease_until: Instant,
     /// When the database last confirmed that the subscription is active.
     pub confirmed: Instant,
+    /// None for an ordered subscription, which has no window.
+    pub ticket: Option<Ticket>,
     pub slot: Slot,
 }
 
@@ -31,6 +37,15 @@ pub enum Report {
     Expired(Claimed, Slot),
 }
 
+impl Report {
+    pub fn subscription(&self) -> &str {
+        match self {
+            Self::Finished(one) => &one.claim.subscription,
+            Self::Unsent(claim, _) | Self::Expired(claim, _) => &claim.subscription,
+        }
+    }
+}
+
 /// A finished attempt.
 #[derive(Debug)]
 pub struct Finished {
@@ -39,5 +54,7 @@ pub struct Finished {
     pub claim: Claimed,
     pub definition: Arc<Definition>,
     pub was_healthy: bool,
+    /// For the window. None without a request.
+    pub sample: Option<(Ticket, Sample)>,
     pub slot: Slot,
 }

@@ -1,6 +1,7 @@
 //! Sends every event of a source to the URLs that subscribe to it, at least once (see README.md), and runs database
 //! maintenance in the background.
 
+pub mod agenda;
 pub mod app;
 pub mod attempt;
 pub mod backoff;
@@ -26,6 +27,7 @@ pub mod slot;
 mod span;
 pub mod store;
 mod testing;
+pub mod window;
 pub mod worker;
 
 /// The name of the worker's connections in `pg_stat_activity`.

@@ -57,11 +57,6 @@ impl Outcome {
             _ => Outcome::HttpError,
         }
     }
-
-    /// Whether the receiver was unreachable or too slow. Several such failures open its circuit.
-    pub fn is_strike(self) -> bool {
-        matches!(self, Outcome::Timeout | Outcome::NetworkError)
-    }
 }
 
 /// The next step of a delivery.

@@ -9,7 +9,7 @@ use crate::outcome::{EXPIRED, Outcome};
 use crate::store::{self, Claimed, Recorded, Row};
 use hooks_core::backoff::Reconnect;
 use hooks_core::db::{Failure, Kept, Session, SessionOptions, describe, failure_of};
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Instant;
 use tokio::sync::mpsc;
@@ -49,6 +49,8 @@ impl Recorder {
     async fn write(&mut self, reports: Vec<Report>) {
         let (mut finished, mut unsent, mut expired) = (Vec::new(), Vec::new(), Vec::new());
         let mut slots = Vec::with_capacity(reports.len());
+        let subscriptions: HashSet<&str> = reports.iter().map(Report::subscription).collect();
+        let subscriptions: Vec<String> = subscriptions.into_iter().map(str::to_owned).collect();
         for report in reports {
             match report {
                 Report::Finished(one) => finished.push(*one),
@@ -64,7 +66,7 @@ impl Recorder {
         }
         let follow_ups = match finished.is_empty() {
             true => Vec::new(),
-            false => self.write_finished(&finished).await,
+            false => self.write_finished(&mut finished).await,
         };
         if !unsent.is_empty() {
             self.give_back(&unsent).await;
@@ -77,18 +79,22 @@ impl Recorder {
         }
         drop((finished, slots));
         self.context.readiness.hold(RESULTS);
-        self.context.wake.notify_one();
+        unsent.iter().for_each(|claim| self.context.agenda.add(&claim.subscription));
+        self.context.agenda.finished(subscriptions);
     }
 
     /// Records attempts and returns their follow-ups.
-    async fn write_finished(&mut self, finished: &[Finished]) -> Vec<FollowUp> {
+    async fn write_finished(&mut self, finished: &mut [Finished]) -> Vec<FollowUp> {
         let rows: Vec<Row> = finished.iter().map(|one| one.row.clone()).collect();
         let ends: Vec<Instant> = finished.iter().map(|one| one.ended).collect();
         let began = Instant::now();
         let recorded = self.record(rows, &ends).await;
         self.context.metrics.record_seconds.observe(began.elapsed().as_secs_f64());
         let mut by_token: HashMap<Uuid, Recorded> = recorded.into_iter().map(|r| (r.token, r)).collect();
-        let noted = finished.iter().filter_map(|one| self.note(one, by_token.remove(&one.claim.token)));
+        let noted = finished.iter_mut().filter_map(|one| {
+            let recorded = by_token.remove(&one.claim.token);
+            self.note(one, recorded)
+        });
         noted.collect()
     }
 
@@ -164,9 +170,9 @@ impl Recorder {
         }
     }
 
-    /// Counts and logs a result. Late attempts have no follow-up: they may end long after the receiver responded, so
+    /// Counts and logs a result. Late attempts have no follow-up and leave their round: they may end long after the receiver responded, so
     /// they say nothing about its current health.
-    fn note(&self, one: &Finished, recorded: Option<Recorded>) -> Option<FollowUp> {
+    fn note(&self, one: &mut Finished, recorded: Option<Recorded>) -> Option<FollowUp> {
         let metrics = &self.context.metrics;
         metrics.attempt(one.row.outcome);
         if !matches!(one.row.outcome, Outcome::Blocked | Outcome::Unsendable) {
@@ -194,6 +200,7 @@ impl Recorder {
                 }
                 let failed = one.row.verdict.is_failure();
                 log::debug!(delivery, attempt = recorded.number, outcome = one.row.outcome.as_str(), failed; "recorded");
+                one.sample.take().into_iter().for_each(|(ticket, sample)| ticket.finish(sample));
                 FollowUp::of(one)
             }
         }

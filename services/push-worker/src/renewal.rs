@@ -46,10 +46,9 @@ pub struct Renewal {
     sealed: Option<Vec<u8>>,
     /// Decrypted only when it is needed.
     renewer: OnceLock<Result<Renewer, Signature>>,
-    /// The times of the database: when ingest read the secrets, when the subscription changed, and now.
+    /// The times of the database: when ingest read the secrets, and when the subscription changed.
     configured_at: Option<OffsetDateTime>,
     updated_at: OffsetDateTime,
-    read_at: OffsetDateTime,
 }
 
 impl Renewal {
@@ -65,7 +64,6 @@ impl Renewal {
             renewer: OnceLock::new(),
             configured_at: stored.configured_at,
             updated_at: stored.updated_at,
-            read_at: stored.read_at,
         })
     }
 
@@ -79,8 +77,8 @@ impl Renewal {
     }
 
     /// Whether the subscription is so new that ingest may not have noticed it.
-    pub fn is_new(&self) -> bool {
-        self.read_at - self.updated_at < HAND_OVER
+    pub fn is_new(&self, database_now: OffsetDateTime) -> bool {
+        database_now - self.updated_at < HAND_OVER
     }
 
     /// Renews the signature in the headers of an event that has passed `scheme`, if it is old enough. Returns None if it needs
@@ -89,6 +87,7 @@ impl Renewal {
         &self,
         event: &mut Event,
         scheme: Option<i64>,
+        claimed_at: OffsetDateTime,
         now: OffsetDateTime,
     ) -> Result<Option<Signature>, WaitForSecrets> {
         let is_old = |scheme: &i64| {
@@ -111,14 +110,14 @@ impl Renewal {
             self.renewer().and_then(|one| one.renew(scheme, &request, now).ok_or(Signature::SecretMissing));
         // Ingest may have verified the event with a secret that it has not handed over yet.
         let may_be_behind =
-            self.read_at - event.received_at < HAND_OVER && self.configured_at < Some(event.received_at);
+            claimed_at - event.received_at < HAND_OVER && self.configured_at < Some(event.received_at);
         match renewed {
             Ok(renewed) if renewed.has_same_secret || !may_be_behind => {
                 event.headers = renewed.headers;
                 Ok(Some(Signature::Renewed))
             }
             Err(Signature::SecretUnreadable) => Ok(Some(Signature::SecretUnreadable)),
-            Err(why) if !may_be_behind && !self.is_new() => Ok(Some(why)),
+            Err(why) if !may_be_behind && !self.is_new(claimed_at) => Ok(Some(why)),
             _ => Err(WaitForSecrets),
         }
     }

@@ -29,6 +29,8 @@ pub struct Response {
     pub status: u16,
     pub retry_after: Option<String>,
     pub body: Bytes,
+    /// From sending the request to the status, without connecting.
+    pub took: Duration,
 }
 
 /// Sends requests. Tests replace it.
@@ -78,6 +80,7 @@ impl HttpSender {
         };
         self.connector.adapt(&mut outgoing, &route);
         let head = outgoing.request.head(&route.authority);
+        let began = Instant::now();
         let mut sending = pin!(hooks_http1::send(stream, &head, &outgoing.request.body));
         let answered = tokio::select! {
             biased;
@@ -85,7 +88,7 @@ impl HttpSender {
             why = ended(deadline, cut) => timeout(LAST_LOOK, sending).await.map_err(|_| why)?,
         };
         match answered {
-            Ok(answering) => Ok(Exchanged { answering, peer, route }),
+            Ok(answering) => Ok(Exchanged { answering, peer, route, took: began.elapsed() }),
             Err(error) if was_kept => {
                 Err(SendError::Network(format!("the reused connection failed: {error}")))
             }
@@ -107,6 +110,7 @@ struct Exchanged {
     answering: hooks_http1::Answering<hooks_http1::Stream>,
     peer: SocketAddr,
     route: Route,
+    took: Duration,
 }
 
 impl Exchanged {
@@ -126,6 +130,7 @@ impl Exchanged {
             status: self.answering.head.status,
             retry_after: self.answering.head.header("retry-after").map(str::to_owned),
             body: body.into(),
+            took: self.took,
         };
         if let Some(stream) = self.answering.into_reusable(whole) {
             idle.put(&self.route, Connection { stream, peer: self.peer });
@@ -169,7 +174,7 @@ mod tests {
             Route::to(&Url::parse("http://127.0.0.1:9/").expect("a URL"), vec![peer]).expect("a route");
         let cut = Cut(watch::channel(true).1);
         let deadline = Instant::now() + Duration::from_secs(60);
-        let exchanged = Exchanged { answering, peer, route };
+        let exchanged = Exchanged { answering, peer, route, took: Duration::ZERO };
         let answer = exchanged.finish(&Idle::default(), deadline, &cut).now_or_never().expect("at once");
         assert_eq!((answer.status, &answer.body[..]), (200, &b"half"[..]));
     }

@@ -1,123 +1,124 @@
 //! Limits how many deliveries a worker holds at the same time (README.md, "Reserved capacity"). Subscriptions whose
 //! last attempt did not succeed are called unproven.
 
-use crate::claim::Unproven;
 use prometheus_client::metrics::gauge::Gauge;
 use std::collections::HashMap;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-/// The capacity of a worker. Every delivery that it holds takes one slot.
+/// The capacity of a worker. Every delivery that it holds takes one slot. Cheap to clone.
 #[derive(Debug, Clone)]
 pub struct Slots {
-    free: Arc<Semaphore>,
-    unproven: Held,
-    /// Whether the worker holds a delivery that was claimed alone (L11).
-    lone: Arc<AtomicBool>,
+    taken: Arc<Mutex<Taken>>,
     in_flight: Gauge,
     total: usize,
 }
 
-/// The number of deliveries that the worker holds for each unproven subscription.
-#[derive(Debug, Clone, Default)]
-struct Held(Arc<Mutex<HashMap<String, usize>>>);
-
-impl Held {
-    fn lock(&self) -> MutexGuard<'_, HashMap<String, usize>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    fn take(&self, subscription: &str) {
-        *self.lock().entry(subscription.to_owned()).or_default() += 1;
-    }
-
-    fn give_back(&self, subscription: &str) {
-        let mut held = self.lock();
-        match held.get_mut(subscription) {
-            Some(count) if *count > 1 => *count -= 1,
-            _ => drop(held.remove(subscription)),
-        }
-    }
-
-    fn total(&self) -> usize {
-        self.lock().values().sum()
-    }
+#[derive(Debug, Default)]
+struct Taken {
+    all: usize,
+    /// By subscription.
+    held: HashMap<String, usize>,
+    unproven: HashMap<String, usize>,
+    /// Whether the worker holds a delivery that was claimed alone (L11).
+    has_lone: bool,
 }
 
 /// A slot for one delivery. It becomes free when it is dropped.
 #[derive(Debug)]
 pub struct Slot {
-    _permit: OwnedSemaphorePermit,
-    unproven: Option<(Held, String)>,
-    lone: Option<Arc<AtomicBool>>,
-    in_flight: Gauge,
+    slots: Slots,
+    subscription: String,
+    proven: bool,
+    alone: bool,
+}
+
+/// What one claim may take.
+#[derive(Debug, Clone)]
+pub struct Capacity {
+    /// How many deliveries in all.
+    pub budget: usize,
+    /// Whether only the slots that are reserved for proven subscriptions are free.
+    pub only_proven: bool,
+    /// All free slots.
+    pub free: usize,
+    /// How many deliveries each subscription holds.
+    pub held: HashMap<String, usize>,
+    /// How many unproven subscriptions may take together, beyond the first one of each.
+    pub more_for_unproven: usize,
+    /// Whether a delivery may be claimed alone (L11).
+    pub may_reclaim: bool,
+}
+
+impl Capacity {
+    /// How many deliveries one of `all` subscriptions in a claim may take. If it is unproven, `unproven` says how many of them are.
+    pub fn share(&self, subscription: &str, all: usize, unproven: Option<usize>) -> usize {
+        let held = self.held.get(subscription).copied().unwrap_or_default();
+        let first = usize::from(held == 0);
+        // Even if all take as many, a third of what this one holds stays free. So slow receivers never fill a worker.
+        let leaving_room = (3 * self.free).saturating_sub(held).div_ceil(3 * all + 1);
+        let as_unproven =
+            unproven.map_or(usize::MAX, |unproven| first.saturating_add(self.more_for_unproven / unproven));
+        (self.budget / all).min(leaving_room.max(first)).min(as_unproven)
+    }
 }
 
 impl Slots {
     pub fn new(total: usize, in_flight: Gauge) -> Self {
-        Self {
-            free: Arc::new(Semaphore::new(total)),
-            unproven: Held::default(),
-            lone: Arc::default(),
-            in_flight,
-            total,
+        Self { taken: Arc::default(), in_flight, total }
+    }
+
+    fn lock(&self) -> MutexGuard<'_, Taken> {
+        self.taken.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub fn has_room(&self) -> bool {
+        self.lock().all < self.total
+    }
+
+    /// A quarter of all slots is reserved for proven subscriptions, so that hanging receivers cannot fill a worker. Each unproven
+    /// one may take one slot and, together, they may take a quarter beyond that. They therefore leave room for first attempts.
+    pub fn capacity(&self) -> Capacity {
+        let (taken, quarter) = (self.lock(), self.total / 4);
+        let (free, unproven) = (self.total.saturating_sub(taken.all), taken.unproven.values().sum::<usize>());
+        let for_all = (self.total - quarter).saturating_sub(unproven).min(free);
+        Capacity {
+            budget: if for_all == 0 { free } else { for_all },
+            only_proven: for_all == 0,
+            free,
+            held: taken.held.clone(),
+            more_for_unproven: quarter.saturating_sub(unproven - taken.unproven.len()),
+            may_reclaim: !taken.has_lone,
         }
     }
 
-    pub fn free(&self) -> usize {
-        self.free.available_permits()
-    }
-
-    fn quarter(&self) -> usize {
-        self.total / 4
-    }
-
-    /// The number of free slots for unproven subscriptions. A quarter of all slots is reserved for the others, so that
-    /// hanging receivers cannot fill a worker.
-    pub fn free_for_unproven(&self) -> usize {
-        let allowed = (self.total - self.quarter()).max(1);
-        allowed.saturating_sub(self.unproven.total()).min(self.free())
-    }
-
-    /// The limits for unproven subscriptions. Each may take one slot and, together, they may take a quarter of all
-    /// slots beyond that. Hanging receivers therefore leave room for the first attempts of others.
-    pub fn unproven(&self) -> Unproven {
-        let held = self.unproven.lock();
-        let beyond = held.values().sum::<usize>() - held.len();
-        Unproven { holding: held.keys().cloned().collect(), more: self.quarter().saturating_sub(beyond) }
-    }
-
-    /// Whether another delivery may be claimed alone.
-    pub fn may_reclaim(&self) -> bool {
-        !self.lone.load(Ordering::SeqCst)
-    }
-
-    /// Takes a slot, or returns None if all are taken.
-    pub fn take(&self, subscription: &str, proven: bool, alone: bool) -> Option<Slot> {
-        let permit = self.free.clone().try_acquire_owned().ok()?;
+    /// Takes a slot. The caller has claimed no more than the capacity, and nobody else takes slots.
+    pub fn take(&self, subscription: &str, proven: bool, alone: bool) -> Slot {
+        let mut taken = self.lock();
+        taken.all += 1;
+        taken.has_lone |= alone;
+        *taken.held.entry(subscription.to_owned()).or_default() += 1;
+        if !proven {
+            *taken.unproven.entry(subscription.to_owned()).or_default() += 1;
+        }
         self.in_flight.inc();
-        let unproven = (!proven).then(|| (self.unproven.clone(), subscription.to_owned()));
-        if let Some((held, subscription)) = &unproven {
-            held.take(subscription);
-        }
-        let lone = alone.then(|| self.lone.clone());
-        if let Some(flag) = &lone {
-            flag.store(true, Ordering::SeqCst);
-        }
-        Some(Slot { _permit: permit, unproven, lone, in_flight: self.in_flight.clone() })
+        Slot { slots: self.clone(), subscription: subscription.to_owned(), proven, alone }
     }
 }
 
 impl Drop for Slot {
     fn drop(&mut self) {
-        self.in_flight.dec();
-        if let Some((held, subscription)) = &self.unproven {
-            held.give_back(subscription);
+        let give_back = |counts: &mut HashMap<String, usize>| match counts.get_mut(&self.subscription) {
+            Some(count) if *count > 1 => *count -= 1,
+            _ => drop(counts.remove(&self.subscription)),
+        };
+        let mut taken = self.slots.lock();
+        taken.all -= 1;
+        taken.has_lone &= !self.alone;
+        give_back(&mut taken.held);
+        if !self.proven {
+            give_back(&mut taken.unproven);
         }
-        if let Some(flag) = &self.lone {
-            flag.store(false, Ordering::SeqCst);
-        }
+        self.slots.in_flight.dec();
     }
 }
 
@@ -125,31 +126,29 @@ impl Drop for Slot {
 mod tests {
     use super::*;
 
-    #[test]
-    fn quarter_of_the_slots_is_reserved_for_proven_subscriptions() {
-        let slots = Slots::new(8, Gauge::default());
-        let taken: Vec<_> = (0..6).map(|_| slots.take("a", false, false).expect("room")).collect();
-        assert_eq!((slots.free(), slots.free_for_unproven()), (2, 0));
-        let lone = slots.take("b", true, true).expect("room for the proven");
-        assert!(!slots.may_reclaim());
-        drop(lone);
-        assert!(slots.may_reclaim());
-        drop(taken);
-        assert_eq!((slots.free(), slots.free_for_unproven()), (8, 6));
+    /// Lets the subscriptions claim together until none gets more.
+    fn fill(slots: &Slots, subscriptions: usize, proven: bool) -> Vec<Slot> {
+        let mut held = Vec::new();
+        loop {
+            let (capacity, before) = (slots.capacity(), held.len());
+            for id in (0..subscriptions).map(|n| format!("{proven} {n}")) {
+                let share = capacity.share(&id, subscriptions, (!proven).then_some(subscriptions));
+                held.extend((0..share).map(|_| slots.take(&id, proven, false)));
+            }
+            if held.len() == before {
+                return held;
+            }
+        }
     }
 
     #[test]
-    fn unproven_subscriptions_share_a_quarter_beyond_one_slot_each() {
-        let slots = Slots::new(16, Gauge::default());
-        let more = || (slots.unproven().more, slots.unproven().holding.len());
-        let firsts = ["a", "b"].map(|one| slots.take(one, false, false).expect("room"));
-        let proven = slots.take("c", true, false).expect("room");
-        assert_eq!(more(), (4, 2));
-        let seconds = ["a", "a", "b"].map(|one| slots.take(one, false, false).expect("room"));
-        assert_eq!(more(), (1, 2));
-        drop(firsts);
-        assert_eq!(more(), (3, 2));
-        drop((seconds, proven));
-        assert_eq!(more(), (4, 0));
+    fn neither_slow_nor_hanging_receivers_fill_a_worker() {
+        let slots = Slots::new(1024, Gauge::default());
+        for (subscriptions, proven, most) in [(1, true, 768), (8, true, 990), (20, false, 276)] {
+            let held = fill(&slots, subscriptions, proven);
+            assert!((most - 20..=most).contains(&held.len()), "{subscriptions}: {}", held.len());
+            assert!(slots.capacity().share("another", 1, Some(1)) > 0);
+        }
+        assert_eq!(slots.capacity().free, 1024);
     }
 }

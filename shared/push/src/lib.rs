@@ -5,6 +5,7 @@ pub mod declared;
 pub mod destination;
 pub mod proxied;
 pub mod settings;
+pub mod window;
 
 use serde::Serialize;
 use std::fmt;

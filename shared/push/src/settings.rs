@@ -30,7 +30,7 @@ pub struct Settings {
     pub signing: String,
     /// Renew the provider's signature when it is too old for the provider's SDK. Only with `signing: hooks`.
     pub resign: bool,
-    /// Concurrent requests, 1 to 1,000.
+    /// The most concurrent requests, 1 to 1,000. The relay starts with 10, and sends more only if the receiver keeps up.
     pub max_in_flight: i32,
     /// Requests per second.
     pub rate: Option<f32>,
@@ -60,7 +60,7 @@ impl Default for Settings {
             r#where: None,
             signing: "hooks".to_owned(),
             resign: true,
-            max_in_flight: 10,
+            max_in_flight: 256,
             rate: None,
             ordered: false,
             on_failure: "park".to_owned(),

@@ -159,6 +159,28 @@ async fn outage_is_reported_once_and_recovery_restarts_the_backlog() {
 }
 
 #[tokio::test]
+async fn event_that_is_still_rejected_after_a_recovery_is_no_new_outage() {
+    let relay = Whole::start(DOOR).await;
+    fail(&relay, 1, &[]).await;
+    relay
+        .db
+        .execute(&format!("update subscription_cursors set failing_since = now() - {SIX_MINUTES}"), &[])
+        .await;
+    system_events(&relay, "subscription.failing").await;
+    relay.receiver.respond_in_turn("/shop", [Script::status(200), Script::status(500)]);
+    relay.store("door", &[], b"{}").await;
+    relay
+        .wait_for(
+            "select concat(state, attempts, cycle_attempts) from deliveries where sequence = 1",
+            "pending21",
+        )
+        .await;
+    // A worker that stops has written all it knows.
+    stop(&relay.worker).await;
+    relay.wait_for("select count(failing_since) from subscription_cursors", "0").await;
+}
+
+#[tokio::test]
 async fn one_command_a_new_url_and_a_resume_each_send_the_backlog() {
     let relay = Whole::start(DOOR).await;
     fail(&relay, 7, &[]).await;

@@ -17,6 +17,11 @@ async fn ctl(db: &TestDb, args: &[&str]) -> hooks_testkit::process::Output {
 /// Removes what migration 15 and later ones cannot create twice.
 const UNDO_15: &str = "
     delete from refinery_schema_history where version >= 15; delete from schema_versions where version >= 15;
+    drop view subscription_room; create view subscription_room as select; alter view subscription_room owner to hooks_owner;
+    drop index subscription_cursors_by_source, deliveries_new, deliveries_lost;
+    alter table subscription_cursors drop window_size, drop window_reason, drop window_version, drop baseline_seconds,
+        drop baseline_failures, drop baseline_until, drop backoff_until, drop backoff_seconds, drop last_new_at,
+        drop consecutive_failures;
     drop view incident_changes, failing_subscriptions, subscription_definitions, renewing_subscriptions, captured_secrets;
     drop table source_secrets, subscription_tests, source_rejections, incidents;
     create table captured_secrets (source text, sealed bytea, captured_at timestamptz, renewable_until timestamptz);

@@ -63,10 +63,11 @@ async fn subscription_is_created_paused_changed_and_deleted() {
     assert!(shown.contains("both secrets sign until 20"), "{shown}");
     assert_says(&desk.run(&["push", "rotate-secret", "b", "--now"]).await, 0, &["only the new secret signs"]);
     desk.run(&["push", "resume", "b"]).await.expect_success();
-    let delivery = desk.run(&["push", "test", "b"]).await.expect_success().stdout.trim().to_owned();
+    let tested = desk.run(&["push", "test", "b"]).await.expect_success().stdout;
+    assert!(tested.contains("200 OK"), "{tested}");
     let arrived = receiver.wait_for(1, PATIENCE).await;
     assert_eq!(arrived[0].header("x-hooks-source"), Some("demo"));
-    assert_eq!(arrived[0].header("x-hooks-push-id"), Some(delivery.as_str()));
+    assert_eq!(arrived[0].header("x-hooks-event-type"), Some("hooks.test"));
     assert_says(&desk.run(&["push", "rm", "b"]).await, 2, &["nothing was done", "--yes"]);
     desk.run(&["push", "rm", "b", "--yes"]).await.expect_success();
     let none = desk.run(&["push", "list"]).await.expect_success();
@@ -183,7 +184,7 @@ async fn apply_plans_and_creates_declared_subscriptions() {
     assert!(done.stdout.contains("~ a: max_in_flight 2"), "{}", done.stdout);
     let all = desk.json(&["push", "list"]).await;
     let names: Vec<_> = all.iter().map(|one| (&one["name"], &one["max_in_flight"])).collect();
-    assert_eq!(names, [(&json!("a"), &json!(2)), (&json!("b"), &json!(10))]);
+    assert_eq!(names, [(&json!("a"), &json!(2)), (&json!("b"), &json!(256))]);
     desk.relay.config.rewrite(&yaml("  subscriptions:\n    c: {source: demo, url: x, speed: 9}\n"));
     assert_says(&desk.run(&["push", "apply"]).await, 1, &["push.subscriptions.c", "speed"]);
 }

@@ -1,12 +1,10 @@
 //! Explains the status of a push subscription.
 
 use crate::ops::push::subscriptions::Subscription;
-use crate::phrases::{counted, duration, grouped, status_text};
+use crate::phrases::{backing_off, counted, duration, grouped, status_text};
 use crate::store::standing::Standing;
+use hooks_push::window;
 use time::OffsetDateTime;
-
-/// Fan-out waits while a subscription has this many deliveries open.
-const MAX_OPEN: i64 = 1_000;
 
 /// Who paused or disabled a subscription, and why, such as ` by ada: a move`. The reasons of the relay itself stand alone.
 pub fn cause(by: Option<&str>, reason: Option<&str>) -> String {
@@ -31,9 +29,9 @@ fn failing(one: &Subscription, since: time::Duration) -> String {
 }
 
 fn next_try(one: &Subscription, standing: &Standing, now: OffsetDateTime) -> String {
-    let probe = one.probe_at.map_or(0.0, |at| (at - now).as_seconds_f64());
+    let pause = one.backoff_until.map_or(0.0, |at| (at - now).as_seconds_f64());
     let order = if one.settings.ordered { " Later events wait for it, to keep the order." } else { "" };
-    match probe.max(-standing.due_seconds.unwrap_or_default()) {
+    match pause.max(-standing.due_seconds.unwrap_or_default()) {
         wait if wait > 0.0 && standing.busy == 0 => {
             format!(" Next attempt in {}.{order}", duration(wait.ceil()))
         }
@@ -77,6 +75,9 @@ pub fn why(one: &Subscription, standing: &Standing, workers: usize, now: OffsetD
     if let Some(cause) = failing {
         return format!("{cause}{backlog}{}", next_try(one, standing, now));
     }
+    if let Some(until) = one.backoff_until {
+        return format!("{}{backlog}", backing_off(one.window_reason.as_deref(), until - now));
+    }
     let sending = format!("Sending, {} in progress", counted(standing.busy, "request"));
     match standing.due_seconds {
         _ if standing.busy >= one.settings.max_in_flight => {
@@ -85,15 +86,15 @@ pub fn why(one: &Subscription, standing: &Standing, workers: usize, now: OffsetD
         _ if one.settings.ordered && standing.busy > 0 => {
             "Sending one event at a time, to keep the order.".to_owned()
         }
+        _ if standing.busy > 0 && (standing.busy >= one.window || one.window_reason.is_some()) => {
+            format!("{}.", window::sending(one.window.into(), one.window_reason.as_deref()))
+        }
         Some(seconds) if seconds < 0.0 && standing.busy == 0 => {
             let order =
                 if one.settings.ordered { " Later events wait for it, to keep the order." } else { "" };
             format!("Retrying. Next attempt in {}.{order}", duration((-seconds).ceil()))
         }
         _ if standing.room == 0 && one.settings.rate.is_some() => "Sending at the rate limit.".to_owned(),
-        _ if one.open >= MAX_OPEN => {
-            format!("{sending}. New events wait while 1,000 deliveries are pending.")
-        }
         _ => format!("{sending}."),
     }
 }
@@ -127,7 +128,9 @@ mod tests {
             queue_depth: 3,
             failed: 0,
             consecutive_failures: 0,
-            probe_at: None,
+            window: 2,
+            window_reason: None,
+            backoff_until: None,
             failing_since: None,
             last_status: None,
             last_error: None,
@@ -163,9 +166,12 @@ mod tests {
         };
         let cause = "Failing for 14 min: the receiver answers 502 Bad Gateway. 3 deliveries are pending.";
         assert_eq!(told(&failing, &idle), cause);
-        let silent = Subscription { probe_at: Some(now + Duration::MINUTE), ..failing };
+        let silent = Subscription { backoff_until: Some(now + Duration::MINUTE), ..failing };
         assert_eq!(told(&silent, &idle), format!("{cause} Next attempt in 60 s."));
         assert!(told(&one, &Standing { busy: 2, ..idle.clone() }).contains("the limit of this subscription"));
+        let limited = Subscription { window: 1, window_reason: Some("rate_limited".into()), ..one.clone() };
+        let busy = Standing { busy: 1, ..idle.clone() };
+        assert_eq!(told(&limited, &busy), "Sending 1 at a time, because the receiver responds with 429.");
         let later = Standing { due_seconds: Some(-9.5), ..idle.clone() };
         assert_eq!(told(&one, &later), "Retrying. Next attempt in 10 s.");
         let with = |settings| Subscription { settings, ..one.clone() };

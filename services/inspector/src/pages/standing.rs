@@ -87,7 +87,7 @@ fn tone(one: &Subscription, workers: usize) -> Tone {
         one.failing_since.is_some_and(|since| OffsetDateTime::now_utc() - since > time::Duration::minutes(5));
     match one.state.as_str() {
         _ if trouble(one)
-            .is_some_and(|why| why != Trouble::Failing || is_outage || one.probe_at.is_some()) =>
+            .is_some_and(|why| why != Trouble::Failing || is_outage || one.backoff_until.is_some()) =>
         {
             Tone::Bad
         }
@@ -184,7 +184,7 @@ impl Row {
                 div.tile { b { (longest.map_or("–".to_owned(), duration)) } span { "Longest wait" } }
                 div.tile { b { (percent(standing.succeeded, standing.attempts)) } span { "Success rate of " (counted(standing.attempts, "attempt")) } }
                 div.tile { b { (millis(standing.median_ms)) } span { "Median response, 95% within " (millis(standing.slow_ms)) } }
-                div.tile { b { (standing.busy) " of " (one.settings.max_in_flight) } span { "Requests in progress" } }
+                div.tile { b { (standing.busy) " of " (one.window) } span { "Requests in progress" } }
             }
         }
     }

@@ -24,6 +24,7 @@ use crate::store::deliveries::{Delivery, DeliveryFilter};
 use crate::store::{self, samples};
 use hooks_filter::Filter;
 use hooks_push::settings::Settings;
+use hooks_push::window;
 use maud::{Markup, html};
 use serde_json::{Map, Value};
 use time::Duration;
@@ -125,6 +126,7 @@ fn facts(one: &Subscription, notes: &[String]) -> Markup {
             dt { "Status" }
             dd { (one.state) (cause(one.state_by.as_deref(), one.state_reason.as_deref())) ", " (when(one.state_at)) }
         }
+        @if !one.settings.ordered { dt { "Window" } dd { (window::describe(one.window.into(), one.window_reason.as_deref())) } }
         @if let Some(at) = one.failing_since { dt { "Failing since" } dd { (full(at)) } }
         @if !notes.is_empty() { dt { "Signature" } dd { @for note in notes { div { (sentence(note)) } } } }
         dt { "Last event" } dd { "#" (one.cursor) @if one.behind > 0 { ", " (counted(one.behind, "event")) " behind" } }
@@ -155,7 +157,7 @@ fn settings_form(call: &Call, one: &Subscription, settings: &Settings) -> Markup
             input id=(id) aria-describedby=(hint) type="url" name="url" maxlength="2048" placeholder="Leave empty to keep the current one" autocomplete="off";
         }))
         (filter_field(&settings.r#where.as_ref().map(filter_text).unwrap_or_default()))
-        (field("max_in_flight", "Concurrent requests", "How many requests your service gets at the same time, 1 to 1,000.", |id, hint| html! {
+        (field("max_in_flight", "Concurrent requests", "The most that your service gets at the same time, 1 to 1,000. The relay starts with 10, and sends more only if your service keeps up.", |id, hint| html! {
             input.short id=(id) aria-describedby=(hint) name="max_in_flight" inputmode="numeric" value=(settings.max_in_flight) required;
         }))
         (field("rate", "Rate limit (per second)", "Leave empty for no limit.", |id, hint| html! {

@@ -203,7 +203,7 @@ async fn paused_subscription_explains_why_an_event_did_not_arrive() {
 async fn waiting_event_is_sent_now_although_the_receiver_does_not_respond() {
     let (desk, ada) = open(&["first"]).await;
     let id = subscribe(&desk, &ada, "warehouse", "0").await;
-    let hold = "update subscription_cursors set strikes = 5, probe_at = now() + interval '1 hour'";
+    let hold = "update subscription_cursors set backoff_until = now() + interval '1 hour'";
     desk.db.execute(hold, &[]).await;
     let text = text_of(&desk.get(As::Browser(&ada), "/events/alpha/1").await);
     assert_order(&text, &["Pending for warehouse.", "Send now"]);
@@ -211,7 +211,7 @@ async fn waiting_event_is_sent_now_although_the_receiver_does_not_respond() {
     let done = desk.form(Some(&ada), "/events/alpha/1/replay", &fields).await;
     assert_eq!(done.header("location"), Some("/events/alpha/1?done=replayed"), "{}", done.text());
     let due = "select count(*) from deliveries d join subscription_cursors c using (subscription_id)
-        where d.state = 'pending' and d.next_attempt_at <= now() and c.probe_at <= now()";
+        where d.state = 'pending' and d.next_attempt_at <= now() and c.backoff_until is null";
     assert_eq!(desk.db.query_one(due, &[]).await.get::<_, i64>(0), 1);
 }
 

@@ -26,6 +26,8 @@ async fn deliveries(desk: &Desk, subscription: &str, state: &str, count: i64) {
             &[&subscription, &state, &count],
         )
         .await;
+    let pass = "update subscription_cursors set cursor = greatest(cursor, $2) where subscription_id = $1";
+    desk.db.execute(pass, &[&subscription, &count]).await;
     desk.db
         .execute(
             "insert into attempts (delivery_id, number, claim_token, started_at, duration_ms, outcome, status, url, worker, late)

@@ -285,9 +285,9 @@ impl Filtering {
                     self.full.insert(one.id);
                 }
             }
-            if created > 0 {
-                self.context.wake.notify_one();
-            }
+            now.iter()
+                .filter(|one| !one.matching.is_empty())
+                .for_each(|one| self.context.agenda.add(&one.id));
         }
         Ok(())
     }

@@ -1,29 +1,34 @@
 //! Claims deliveries and returns claims.
 
 use super::*;
+use crate::window::{Baseline, Reason, Window};
+use futures_util::future::join_all;
 use hooks_core::day::Day;
-use hooks_core::db::{FromRow, transaction};
+use hooks_core::db::{FromRow, Transaction, transaction};
 use hooks_push::settings::StoredSettings;
-use std::collections::HashMap;
-use std::time::Duration;
+use std::collections::{BTreeMap, HashSet};
+use std::time::{Duration, Instant};
 use time::OffsetDateTime;
+use tokio_postgres::Statement;
+use tokio_postgres::types::ToSql;
 use uuid::Uuid;
 
 /// Which subscriptions to select. `pick.sql` explains the parameters.
 #[derive(Debug, Clone)]
 pub struct Pick<'a> {
     pub protocol: i32,
+    pub sources: &'a [String],
+    pub subscriptions: &'a [String],
     pub paused_sources: &'a [String],
-    pub skip: &'a [String],
     pub limit: i64,
     pub only_proven: bool,
-    pub min_due: OffsetDateTime,
 }
 
 /// A row of `subscription_definitions`.
 #[derive(Debug, Clone, FromRow)]
 pub struct StoredDefinition {
     pub id: String,
+    pub version: String,
     pub source: String,
     #[from_row(rename = "settings")]
     pub stored: StoredSettings,
@@ -39,56 +44,106 @@ pub struct StoredDefinition {
     pub read_at: OffsetDateTime,
 }
 
-/// A subscription whose cursor row is locked.
+/// A subscription whose cursor row is locked. `pick.sql` explains the columns.
 #[derive(Debug, Clone, FromRow)]
 pub struct Picked {
     pub id: String,
-    #[from_row(flatten)]
-    pub definition: StoredDefinition,
-    pub strikes: i32,
-    pub proven: bool,
-    pub failing: bool,
-    pub has_due: bool,
-    pub has_more: bool,
+    /// Of its definition.
+    pub version: String,
+    pub max_in_flight: i32,
+    pub ordered: bool,
+    pub rate: Option<f32>,
+    /// The time of the database.
+    pub read_at: OffsetDateTime,
+    pub cursor: i64,
     /// The sequence number of the source's newest event.
     pub newest: i64,
-    /// The day of the next event, if there is one.
+    pub has_due: bool,
+    pub has_lost: bool,
+    pub has_more: bool,
     pub day: Option<Day>,
+    pub proven: bool,
+    pub failing: bool,
+    pub window_version: i64,
+    window_size: i32,
+    window_reason: Option<String>,
+    baseline_seconds: Option<f64>,
+    baseline_failures: Option<f64>,
+    baseline_left: Option<f64>,
+    backoff_seconds: f64,
 }
 
 impl Picked {
     /// Whether there were no recent failures.
     pub fn is_healthy(&self) -> bool {
-        self.proven && self.strikes == 0 && !self.failing
+        self.proven && !self.failing
+    }
+
+    /// The stored window. Its pause is over, or the subscription would not have been selected.
+    pub fn window(&self) -> Window {
+        let span = |seconds: f64| Duration::try_from_secs_f64(seconds.min(86_400.0)).unwrap_or_default();
+        let baseline = || {
+            let until = Instant::now() + span(self.baseline_left?);
+            Some(Baseline { seconds: self.baseline_seconds?, failures: self.baseline_failures?, until })
+        };
+        Window {
+            size: self.window_size as usize,
+            reason: self.window_reason.as_deref().and_then(Reason::parse),
+            baseline: baseline(),
+            backoff: span(self.backoff_seconds),
+            backoff_until: None,
+        }
     }
 }
 
-/// How many deliveries each subscription may start.
-pub type Quotas = HashMap<String, usize>;
-
-/// The limits and the owner of a claim.
+/// The owner and the length of claims.
 #[derive(Debug, Clone)]
-pub struct Limits<'a> {
+pub struct Lease {
+    /// The worker's version of the claim protocol (L12).
     pub protocol: i32,
-    pub worker: &'a str,
-    pub lease: Duration,
-    /// The total number of deliveries.
-    pub budget: usize,
-    /// Subscriptions without a quota get nothing.
-    pub quotas: &'a Quotas,
-    pub min_due: OffsetDateTime,
+    /// The name of the worker, which is shown to operators.
+    pub worker: String,
+    pub length: Duration,
 }
 
-impl Limits<'_> {
-    fn lease_seconds(&self) -> f64 {
-        self.lease.as_secs_f64()
-    }
+/// What a claim may take of one subscription.
+#[derive(Debug)]
+pub struct Quota {
+    pub picked: Picked,
+    /// How many deliveries the worker has room for.
+    pub most: usize,
+    /// How many requests may be open, in all workers.
+    pub window: usize,
+}
 
-    fn each_of(&self, subscriptions: &[String]) -> Vec<i32> {
-        let quotas =
-            subscriptions.iter().map(|id| self.quotas.get(id).copied().unwrap_or_default().min(self.budget));
-        quotas.map(|quota| i32::try_from(quota).unwrap_or(i32::MAX)).collect()
+impl Quota {
+    /// How many deliveries to prepare ids and tokens for.
+    fn for_fan_out(&self) -> usize {
+        let behind = usize::try_from(self.picked.newest - self.picked.cursor).unwrap_or_default();
+        if self.picked.has_due { self.most } else { self.most.min(behind) }
     }
+}
+
+/// Everything that follows the pick.
+#[derive(Debug)]
+pub struct Take<'a> {
+    pub lease: &'a Lease,
+    pub quotas: &'a [Quota],
+    /// The subscriptions whose definition the worker needs.
+    pub definitions: &'a [&'a str],
+    /// Larger bodies are not loaded. In bytes.
+    pub inline: usize,
+}
+
+/// The result of a committed claim.
+#[derive(Debug, Default)]
+pub struct Taken {
+    pub claims: Vec<Claimed>,
+    pub definitions: Vec<StoredDefinition>,
+    /// The events of new deliveries, with rare exceptions. Not those of deliveries that existed before.
+    pub events: Vec<Fetched>,
+    /// The subscriptions that were active after the commit (L8).
+    pub active: HashSet<String>,
 }
 
 /// A delivery that this worker holds until its lease ends.
@@ -106,8 +161,8 @@ pub struct Claimed {
     #[from_row(rename = "claim_token")]
     pub token: Uuid,
     pub replayed: bool,
-    /// When it became due.
-    pub due: OffsetDateTime,
+    /// The open requests of its subscription after this claim, in all workers.
+    pub in_flight: i32,
     /// The number of consecutive lost claims before this one.
     pub lost_claims: i32,
 }
@@ -119,34 +174,151 @@ impl Claimed {
     }
 }
 
-/// Selects subscriptions with work and locks their cursor rows.
-pub async fn pick(session: &Session, pick: &Pick<'_>) -> Result<Vec<Picked>, Error> {
-    let Pick { protocol, paused_sources, skip, limit, only_proven, min_due } = pick;
-    session.list(PICK, &[protocol, paused_sources, skip, limit, only_proven, min_due]).await
+/// The subscriptions that have something to send.
+pub async fn with_work(session: &Session, paused_sources: &[String]) -> Result<Vec<String>, Error> {
+    Ok(session
+        .rows(WITH_WORK, &[&paused_sources])
+        .await?
+        .iter()
+        .map(|row| row.get("subscription_id"))
+        .collect())
 }
 
-/// Claims due retries, and claims that were lost once. `tokens` has one token for each row of the budget.
-pub async fn claim_due(
+/// Selects subscriptions with work and locks their cursor rows. Also returns those that it has left out.
+pub async fn pick(session: &Session, pick: &Pick<'_>) -> Result<(Vec<Picked>, Vec<String>), Error> {
+    let Pick { protocol, sources, subscriptions, paused_sources, limit, only_proven } = pick;
+    let rows =
+        session.rows(PICK, &[protocol, sources, subscriptions, paused_sources, limit, only_proven]).await?;
+    let others = rows.first().map(|row| row.try_get("others")).transpose()?;
+    let picked =
+        rows.iter().filter(|row| row.get::<_, Option<&str>>("id").is_some()).map(Picked::try_from_row);
+    Ok((picked.collect::<Result<_, _>>()?, others.unwrap_or_default()))
+}
+
+/// A prepared statement with its parameters. It is sent when it is first polled.
+struct Query<'a>(Statement, Vec<Box<dyn ToSql + Send + Sync + 'a>>);
+
+macro_rules! query {
+    ($statement:expr, $($value:expr),*) => { Query($statement, vec![$(Box::new($value)),*]) };
+}
+
+/// Sends all statements at once, in their order.
+async fn pipeline<T: FromRow>(session: &Session, queries: &[Query<'_>]) -> Result<Vec<T>, Error> {
+    let mut sent = Vec::new();
+    for Query(statement, values) in queries {
+        sent.push(async move {
+            let values: Vec<&(dyn ToSql + Sync)> = values.iter().map(|value| &**value as _).collect();
+            session.query(statement, &values).await
+        });
+    }
+    let rows = join_all(sent).await.into_iter().collect::<Result<Vec<_>, _>>()?;
+    rows.iter().flatten().map(T::try_from_row).collect()
+}
+
+/// Claims due deliveries and new events, commits, loads the events, and confirms the subscriptions, all in one round trip. Adds
+/// every token that it uses to `tokens`. After an error, it is unknown whether the claims were committed.
+pub async fn take(
     session: &Session,
-    limits: &Limits<'_>,
-    subscriptions: &[String],
-    tokens: &[Uuid],
-) -> Result<Vec<Claimed>, Error> {
-    session
-        .list(
-            CLAIM_DUE,
-            &[
-                &limits.protocol,
-                &subscriptions,
-                &limits.each_of(subscriptions),
-                &tokens,
-                &limits.lease_seconds(),
-                &limits.worker,
-                &limits.min_due,
-                &(limits.budget as i64),
-            ],
-        )
-        .await
+    transaction: Transaction<'_>,
+    take: &Take<'_>,
+    tokens: &mut Vec<Uuid>,
+) -> Result<Taken, Error> {
+    let (Lease { protocol, worker, length }, with_room) =
+        (take.lease, || take.quotas.iter().filter(|one| one.most > 0));
+    let (mut claims, mut definitions, mut events) = (Vec::new(), Vec::new(), Vec::new());
+    let due: Vec<&Quota> = with_room().filter(|one| one.picked.has_due).collect();
+    if !due.is_empty() {
+        let (ids, most, windows) = columns(&due, |one| one.most);
+        let has_more: Vec<bool> = due.iter().map(|one| one.picked.has_more).collect();
+        let new = new_tokens(tokens, most.iter().sum::<i32>() as usize);
+        let statement = session.statement(CLAIM_DUE).await?;
+        claims.push(query!(
+            statement,
+            protocol,
+            ids,
+            most,
+            windows,
+            has_more,
+            new,
+            length.as_secs_f64(),
+            worker
+        ));
+    }
+    for (day, behind) in by_day(with_room()) {
+        let (ids, most, windows) = columns(&behind, Quota::for_fan_out);
+        let has_due: Vec<bool> = behind.iter().map(|one| one.picked.has_due).collect();
+        let cursors: Vec<i64> = behind.iter().map(|one| one.picked.cursor).collect();
+        let (count, start, end) = (most.iter().sum::<i32>() as usize, day.start(), day.end());
+        let statement = session.statement_on(FETCH_NEW, day).await?;
+        events.push(query!(statement, ids.clone(), cursors, most.clone(), start, end, take.inline as i32));
+        let (statement, new) = (session.statement_on(FAN_OUT, day).await?, new_tokens(tokens, count));
+        let seconds = length.as_secs_f64();
+        claims.push(query!(
+            statement,
+            protocol,
+            ids,
+            most,
+            windows,
+            has_due,
+            new_ids(count),
+            new,
+            seconds,
+            worker,
+            day.0,
+            start,
+            end
+        ));
+    }
+    if !take.definitions.is_empty() {
+        definitions.push(query!(session.statement(DEFINITIONS).await?, take.definitions));
+    }
+    session.statement(CONFIRM).await?;
+    let picked: Vec<&str> = take.quotas.iter().map(|one| one.picked.id.as_str()).collect();
+    // `biased` polls the futures in this order, which is also the order in which their messages are sent.
+    let (claims, committed, definitions, events, active) = tokio::join!(
+        biased;
+        pipeline(session, &claims),
+        transaction.commit(),
+        pipeline(session, &definitions),
+        pipeline(session, &events),
+        confirm(session, &picked),
+    );
+    let claims = claims?;
+    committed?;
+    Ok(Taken { claims, definitions: definitions?, events: events?, active: active? })
+}
+
+/// The ids, the maximum numbers of deliveries, and the windows.
+fn columns<'q>(quotas: &[&'q Quota], most: fn(&Quota) -> usize) -> (Vec<&'q str>, Vec<i32>, Vec<i32>) {
+    quotas.iter().map(|one| (one.picked.id.as_str(), most(one) as i32, one.window as i32)).collect()
+}
+
+/// Groups subscriptions with new events by the day of their next event. If there is no such day, the head of the log
+/// was raised without new events. The cursor must still move up to it, and any day will do for that.
+fn by_day<'q>(quotas: impl Iterator<Item = &'q Quota>) -> BTreeMap<Day, Vec<&'q Quota>> {
+    let mut days: BTreeMap<Day, Vec<&Quota>> = BTreeMap::new();
+    for one in quotas.filter(|one| one.picked.has_more) {
+        days.entry(one.picked.day.unwrap_or(Day::of(OffsetDateTime::UNIX_EPOCH))).or_default().push(one);
+    }
+    days
+}
+
+/// Generates a random token for each row (L2). Adds them to `all`, which identifies the claims of an interrupted
+/// commit.
+fn new_tokens(all: &mut Vec<Uuid>, count: usize) -> Vec<Uuid> {
+    // `Uuid::new_v4` makes a system call for each token.
+    let token = |_| uuid::Builder::from_random_bytes(rand::random()).into_uuid();
+    let minted: Vec<Uuid> = (0..count).map(token).collect();
+    all.extend_from_slice(&minted);
+    minted
+}
+
+fn new_ids(count: usize) -> Vec<String> {
+    let now = OffsetDateTime::now_utc();
+    let mut ids: Vec<String> = (0..count).map(|_| ids::delivery_id(now)).collect();
+    // An index grows most cheaply at its end.
+    ids.sort_unstable();
+    ids
 }
 
 /// A delivery that had lost several claims.
@@ -160,16 +332,14 @@ pub enum Reclaimed {
 /// Takes over at most one delivery that has lost several claims. After `ceiling` consecutive losses, it fails instead.
 pub async fn reclaim(
     session: &Session,
-    limits: &Limits<'_>,
-    subscriptions: &[String],
-    token: Uuid,
+    lease: &Lease,
+    subscriptions: &[&str],
     ceiling: i32,
+    tokens: &mut Vec<Uuid>,
 ) -> Result<Option<Reclaimed>, Error> {
+    let (token, seconds) = (new_tokens(tokens, 1)[0], lease.length.as_secs_f64());
     let row = session
-        .row(
-            RECLAIM,
-            &[&limits.protocol, &subscriptions, &token, &limits.lease_seconds(), &limits.worker, &ceiling],
-        )
+        .row(RECLAIM, &[&lease.protocol, &subscriptions, &token, &seconds, &lease.worker, &ceiling])
         .await?;
     Ok(row.map(|row| {
         let delivery = Claimed::from_row(&row);
@@ -177,39 +347,8 @@ pub async fn reclaim(
     }))
 }
 
-/// Creates claimed deliveries for the next events of one day, and moves the cursors.
-pub async fn fan_out(
-    session: &Session,
-    limits: &Limits<'_>,
-    subscriptions: &[String],
-    day: Day,
-    ids: &[String],
-    tokens: &[Uuid],
-) -> Result<Vec<Claimed>, Error> {
-    let statement = session.statement_on(FAN_OUT, day).await?;
-    let rows = session
-        .query(
-            &statement,
-            &[
-                &limits.protocol,
-                &subscriptions,
-                &limits.each_of(subscriptions),
-                &ids,
-                &tokens,
-                &limits.lease_seconds(),
-                &limits.worker,
-                &day.0,
-                &day.start(),
-                &day.end(),
-                &(limits.budget as i32),
-            ],
-        )
-        .await?;
-    rows.iter().map(Claimed::try_from_row).collect()
-}
-
 /// Returns the subscriptions whose claims may be sent now.
-pub async fn confirm(session: &Session, subscriptions: &[&str]) -> Result<Vec<String>, Error> {
+pub async fn confirm(session: &Session, subscriptions: &[&str]) -> Result<HashSet<String>, Error> {
     let rows = session.rows(CONFIRM, &[&subscriptions]).await?;
     Ok(rows.iter().map(|row| row.get("subscription_id")).collect())
 }

@@ -21,7 +21,7 @@ pub struct Fetched {
 /// Loads the event of each claim once, without bodies that are larger than `inline` bytes.
 pub async fn fetch_events(
     session: &Session,
-    claims: &[Claimed],
+    claims: &[&Claimed],
     inline: usize,
 ) -> Result<Vec<Fetched>, Error> {
     let mut days: BTreeMap<Day, BTreeSet<(&str, i64)>> = BTreeMap::new();

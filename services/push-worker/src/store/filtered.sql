@@ -1,10 +1,10 @@
 -- The active subscriptions with a filter that have not passed all events of their source.
 --
--- $1 protocol. $2 paused sources. $3 subscriptions that had 1,000 open deliveries. `is_full`: they still have many.
+-- $1 protocol. $2 paused sources. $3 subscriptions that had 1,000 new deliveries. `is_full`: they still have many.
 select c.subscription_id, c.source, c.cursor, c.filter_id, h.last_sequence as newest, (select log_version()) as log_version,
     c.subscription_id = any($3::text[]) and exists (
         select from deliveries d
-        where d.subscription_id = c.subscription_id and d.state in ('pending', 'processing')
+        where d.subscription_id = c.subscription_id and d.state = 'pending' and d.cycle_attempts + d.unsent = 0
         offset 500) as is_full
 from subscription_cursors c
 join source_heads h on h.source = c.source

@@ -1,7 +1,9 @@
-//! The health of receivers, and the incidents that follow from it.
+//! The health and the windows of receivers, and the incidents that follow from it.
 
 use super::*;
-use std::time::Duration;
+use crate::window::Change;
+use std::collections::HashSet;
+use std::time::{Duration, Instant};
 use tokio_postgres::types::ToSql;
 
 /// What a batch of tries says about a receiver.
@@ -9,12 +11,9 @@ use tokio_postgres::types::ToSql;
 pub struct Health {
     /// Whether any attempt succeeded.
     pub succeeded: bool,
-    /// The last try, if it failed.
-    pub failure: Option<LastFailure>,
-    /// Timeouts and refused connections since the last response.
-    pub strikes: i32,
-    /// Whether the receiver responded with an error status after the last success.
-    pub answered: bool,
+    /// The failed tries after the last success, and the last one of them.
+    pub failures: i32,
+    pub last: LastFailure,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -23,45 +22,22 @@ pub struct LastFailure {
     pub error: Option<String>,
 }
 
-/// When to open the circuit of a receiver, and when to disable a subscription.
-#[derive(Debug, Clone, Copy)]
-pub struct HealthRules {
-    pub open_after: i32,
-    pub first_pause: Duration,
-    pub longest_pause: Duration,
-    pub disable_after: Duration,
-}
-
 /// Updates the health of receivers, and disables the subscriptions that have failed for too long. Returns those that have
 /// recovered from an outage.
 pub async fn update_health(
     session: &Session,
-    rules: &HealthRules,
+    disable_after: Duration,
     health: &[(String, Health)],
 ) -> Result<Vec<String>, Error> {
     let ids: Vec<&str> = health.iter().map(|(id, _)| id.as_str()).collect();
     let succeeded: Vec<bool> = health.iter().map(|(_, one)| one.succeeded).collect();
-    let strikes: Vec<i32> = health.iter().map(|(_, one)| one.strikes).collect();
-    let answered: Vec<bool> = health.iter().map(|(_, one)| one.answered).collect();
-    let failures = || health.iter().map(|(_, one)| one.failure.as_ref());
-    let failed: Vec<bool> = failures().map(|last| last.is_some()).collect();
-    let statuses: Vec<Option<i32>> = failures().map(|last| last?.status.map(i32::from)).collect();
-    let errors: Vec<Option<&str>> = failures().map(|last| last?.error.as_deref()).collect();
+    let failures: Vec<i32> = health.iter().map(|(_, one)| one.failures).collect();
+    let statuses: Vec<Option<i32>> = health.iter().map(|(_, one)| one.last.status.map(i32::from)).collect();
+    let errors: Vec<Option<&str>> = health.iter().map(|(_, one)| one.last.error.as_deref()).collect();
     transaction(session, async {
         session.rows(LOCK_CURSORS, &[&ids]).await?;
-        let params: [&(dyn ToSql + Sync); 11] = [
-            &ids,
-            &succeeded,
-            &strikes,
-            &answered,
-            &rules.open_after,
-            &rules.first_pause.as_secs_f64(),
-            &rules.longest_pause.as_secs_f64(),
-            &rules.disable_after.as_secs_f64(),
-            &failed,
-            &statuses,
-            &errors,
-        ];
+        let params: [&(dyn ToSql + Sync); 6] =
+            [&ids, &succeeded, &failures, &statuses, &errors, &disable_after.as_secs_f64()];
         let mut recovered = Vec::new();
         for row in session.rows(UPDATE_HEALTH, &params).await? {
             let id: String = row.get("subscription_id");
@@ -74,6 +50,27 @@ pub async fn update_health(
         Ok(recovered)
     })
     .await
+}
+
+/// Writes windows. Returns the subscriptions whose version still matched.
+pub async fn save_windows(session: &Session, changes: &[Change]) -> Result<HashSet<String>, Error> {
+    fn column<'c, T>(changes: &'c [Change], of: impl Fn(&'c Change) -> T) -> Vec<T> {
+        changes.iter().map(of).collect()
+    }
+    let left = |until: Instant| until.saturating_duration_since(Instant::now()).as_secs_f64();
+    let params: [&(dyn ToSql + Sync); 10] = [
+        &column(changes, |one| &one.subscription),
+        &column(changes, |one| one.version),
+        &column(changes, |one| one.new_version),
+        &column(changes, |one| one.window.size as i32),
+        &column(changes, |one| one.window.reason.map(|reason| reason.as_str())),
+        &column(changes, |one| one.window.baseline.map(|baseline| baseline.seconds)),
+        &column(changes, |one| one.window.baseline.map(|baseline| baseline.failures)),
+        &column(changes, |one| one.window.baseline.map(|baseline| left(baseline.until))),
+        &column(changes, |one| one.window.backoff.as_secs_f64()),
+        &column(changes, |one| one.window.backoff_until.map(left).filter(|left| *left > 0.0)),
+    ];
+    Ok(session.rows(SAVE_WINDOWS, &params).await?.iter().map(|row| row.get("subscription_id")).collect())
 }
 
 /// The names of the subscriptions that have been failing longest, with the seconds since the first failure.

@@ -7,16 +7,16 @@ mod health;
 mod results;
 mod testing;
 
+pub use claims::{Claimed, Lease, Pick, Picked, Quota, Reclaimed, StoredDefinition, Take, Taken};
 pub use claims::{
-    Claimed, Limits, Pick, Picked, Quotas, Reclaimed, StoredDefinition, claim_due, fan_out, pick, reclaim,
+    confirm, disable_unusable, fail_unsent, give_back, give_back_unknown, pick, reclaim, take, with_work,
 };
-pub use claims::{confirm, disable_unusable, fail_unsent, give_back, give_back_unknown};
 pub use events::{Fetched, fetch_body, fetch_events};
 pub use filters::{
     Candidate, Page, PageLimit, Passed, Passing, Waiting, filtered, filters, has_filters, next_events,
     pass_events,
 };
-pub use health::{Health, HealthRules, LastFailure, failing_longest, report_incident, update_health};
+pub use health::{Health, LastFailure, failing_longest, report_incident, save_windows, update_health};
 pub use results::{Recorded, Row, record};
 pub use testing::{Test, finish_test, postpone_test, start_tests};
 
@@ -27,12 +27,15 @@ type Error = tokio_postgres::Error;
 
 hooks_core::statements! {
     PICK = include_str!("pick.sql");
+    WITH_WORK = include_str!("with_work.sql");
+    DEFINITIONS = "select s.* from unnest($1::text[]) as a (id) cross join lateral (select * from subscription_definitions where id = a.id offset 0) s";
     CLAIM_DUE = include_str!("claim_due.sql");
     RECLAIM = include_str!("reclaim.sql");
     FAN_OUT = include_str!("fan_out.sql");
     /// Which of the subscriptions $1 are active. Runs after a claim was committed, right before sending (L8).
     CONFIRM = "select subscription_id from subscription_cursors where subscription_id = any($1) and state = 'active'";
     FETCH_EVENTS = include_str!("fetch_events.sql");
+    FETCH_NEW = include_str!("fetch_new.sql");
     FETCH_BODY = "select body from events where source = $1 and sequence = $2 and received_at = $3";
     FILTERED = include_str!("filtered.sql");
     HAS_FILTERS = "select from subscription_cursors where filter_id is not null limit 1";
@@ -65,6 +68,7 @@ hooks_core::statements! {
          where d.id = a.id and d.claim_token = a.token
          returning d.id";
     DISABLE = "select disable_subscription($1, $2)";
+    SAVE_WINDOWS = include_str!("save_windows.sql");
     UPDATE_HEALTH = include_str!("update_health.sql");
     /// Bounded, because each name becomes a time series.
     FAILING =

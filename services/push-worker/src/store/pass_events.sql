@@ -7,7 +7,8 @@
 -- applied the filters, $6 whether these are all events of the source.
 -- The matching events: $7 ids of new deliveries, $8 subscriptions, $9 sequences, $10 arrival times.
 --
--- A subscription has about 1,000 open deliveries at most. Its cursor stops before the first event that does not fit.
+-- A subscription has at most 1,000 deliveries that wait for their first try.
+-- Its cursor stops before the first event that does not fit.
 with passed as materialized (
     select c.subscription_id, c.source, a.reached, a.is_newest
     from unnest($2::text[], $3::uuid[], $4::bigint[], $5::bigint[], $6::bool[])
@@ -28,7 +29,7 @@ room as materialized (
     select s.subscription_id, 1000 - (
         select count(*) from (
             select from deliveries d
-            where d.subscription_id = s.subscription_id and d.state in ('pending', 'processing')
+            where d.subscription_id = s.subscription_id and d.state = 'pending' and d.cycle_attempts + d.unsent = 0
             limit 1000) o) as room
     from (select distinct subscription_id from matching) s
 ),

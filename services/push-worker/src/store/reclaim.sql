@@ -12,13 +12,13 @@ with lost as materialized (
         where d.subscription_id = a.subscription_id
             and d.state = 'processing'
             and d.lost_claims > 0
-            and coalesce(d.claim_expires_at, d.next_attempt_at) <= statement_timestamp()
+            and d.claim_expires_at <= statement_timestamp()
             and (not r.ordered or not exists (
                 select from deliveries e
                 where e.subscription_id = d.subscription_id
                     and e.state in ('pending', 'processing')
                     and e.sequence < d.sequence))
-        order by coalesce(d.claim_expires_at, d.next_attempt_at)
+        order by d.claim_expires_at
         limit 1
         for update skip locked
     ) d
@@ -39,17 +39,17 @@ taken as (
     from lost l
     where d.id = l.id
     returning d.id, d.subscription_id, d.source, d.sequence, d.received_at, d.attempts,
-        d.cycle_attempts + d.unsent as spent, d.claim_token, d.replayed, d.lost_claims, l.due, d.state = 'failed' as failed
+        d.cycle_attempts + d.unsent as spent, d.claim_token, d.replayed, d.lost_claims, d.state = 'failed' as failed
 ),
 served as (
     update subscription_cursors c
     set last_served = clock_timestamp(), rate_at = clock_timestamp(),
-        rate_left = case when s.rate is null then c.rate_left else least(greatest(s.rate, 1),
-            c.rate_left + extract(epoch from clock_timestamp() - c.rate_at)::real * s.rate) - 1 end
+        rate_left = case when s.rate is null then c.rate_left else least(greatest(s.rate, 1), 100000,
+            c.rate_left + extract(epoch from clock_timestamp() - c.rate_at)::float8 * s.rate) - 1 end
     from taken t
     join push_subscriptions s on s.id = t.subscription_id
     where c.subscription_id = t.subscription_id and not t.failed
 )
 select id, subscription_id, source, sequence, received_at, attempts, spent, coalesce(claim_token, $3) as claim_token, replayed, lost_claims,
-    due, failed
+    0 as in_flight, failed
 from taken

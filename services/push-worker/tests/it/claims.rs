@@ -3,7 +3,6 @@
 use crate::rig::*;
 use hooks_core::db::PROTOCOL_VERSION;
 use hooks_push::settings::NewSubscription;
-use hooks_push_worker::claim::{ClaimRequest, Unproven, claim};
 use hooks_push_worker::store::STATEMENTS;
 use hooks_testkit::gate::Gate;
 use hooks_testkit::receiver::{Receiver, Script};
@@ -152,7 +151,8 @@ async fn cl10_lost_claims_are_taken_over_together_once_and_then_one_at_a_time() 
     rig.advance(61.0).await;
     let second = claim_up_to(&session, 30).await;
     assert!(second.len() == 1 && second[0].is_alone(), "{second:?}");
-    let busy = ClaimRequest { may_reclaim: false, ..claim_request(30) };
+    let mut busy = claim_request(30);
+    busy.capacity.may_reclaim = false;
     let batch = claim(&session, &busy).await.expect("a claim");
     assert!(batch.claims.is_empty(), "a worker holds only one at a time: {:?}", batch.claims);
     record(&session, success(&second[0])).await;
@@ -168,6 +168,7 @@ async fn cl11_lost_claims_are_taken_over_within_the_usual_limits() {
     new.settings.max_in_flight = 20;
     let id = rig.subscribe_with(new).await;
     rig.many_events(20).await;
+    rig.db.execute("update subscription_cursors set window_size = 20", &[]).await;
     let session = rig.session().await;
     assert_eq!(claim_up_to(&session, 20).await.len(), 20);
     rig.advance(61.0).await;
@@ -247,12 +248,11 @@ async fn unproven_subscriptions_get_one_delivery_and_a_share_of_the_rest() {
     let session = rig.session().await;
     // The budget of 18 is six for each subscription.
     for (more, expected) in [(0, [0, 1, 6]), (1, [0, 1, 6]), (4, [2, 3, 6]), (usize::MAX, [6, 6, 6])] {
-        let request =
-            ClaimRequest { unproven: Unproven { holding: [held.clone()].into(), more }, ..claim_request(18) };
+        let mut request = claim_request(18);
+        (request.capacity.held, request.capacity.more_for_unproven) = ([(held.clone(), 1)].into(), more);
         let batch = claim(&session, &request).await.expect("a claim");
         let of = |id: &String| batch.claims.iter().filter(|claim| claim.subscription == *id).count();
         assert_eq!([of(&held), of(&other), of(&proven)], expected, "{more}");
-        assert_eq!(batch.idle.contains(&held), expected[0] == 0);
         give_back(&session, &batch.claims).await;
     }
 }
@@ -294,7 +294,7 @@ async fn worker_pauses_between_claims_neither_for_a_few_events_nor_for_a_backlog
     for (events, claimed, pauses) in [(32, 32, false), (33, 33, true), (101, 100, false)] {
         let rig = Rig::new().await;
         rig.subscribe("one", "http://127.0.0.1:9/").await;
-        rig.db.execute("update push_subscriptions set max_in_flight = 200", &[]).await;
+        rig.db.execute("update subscription_cursors set window_size = 200", &[]).await;
         rig.many_events(events).await;
         let batch = claim(&rig.session().await, &claim_request(200)).await.expect("a claim");
         assert_eq!((batch.claims.len(), batch.keeps_up_with_load()), (claimed, pauses), "{events} events");
@@ -316,6 +316,7 @@ async fn subscription_at_its_limit_continues_while_another_always_has_work() {
             insert into events select copy.* from events e,
                 jsonb_populate_record(e, jsonb_build_object('sequence', new.sequence + 1)) copy
             where e.source = new.source and e.sequence = 1;
+            perform pg_notify('hooks', new.source);
             return null;
         end $$;
         create trigger one_more after insert on deliveries for each row when (new.subscription_id = '{busy}')

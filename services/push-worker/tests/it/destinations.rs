@@ -27,7 +27,14 @@ impl Sender for Counting {
         _: &'a Cut,
     ) -> BoxFuture<'a, Result<Response, SendError>> {
         self.0.fetch_add(1, Ordering::SeqCst);
-        Box::pin(async { Ok(Response { status: 200, retry_after: None, body: Default::default() }) })
+        Box::pin(async {
+            Ok(Response {
+                status: 200,
+                retry_after: None,
+                body: Default::default(),
+                took: Default::default(),
+            })
+        })
     }
 }
 

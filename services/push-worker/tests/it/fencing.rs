@@ -5,7 +5,6 @@ use hooks_core::config::RetrySchedule;
 use hooks_core::db::{PROTOCOL_VERSION, Session};
 use hooks_inspector::ops::push::deliveries;
 use hooks_push_worker::backoff::DueReason;
-use hooks_push_worker::claim::claim;
 use hooks_push_worker::outcome::Verdict;
 use hooks_push_worker::store::{self, Claimed, Row};
 use std::time::Duration;

@@ -2,9 +2,12 @@
 //! does not slow down others.
 
 use crate::rig::*;
-use hooks_core::db::Sql;
-use hooks_push_worker::store::STATEMENTS;
+use hooks_core::db::{SessionOptions, Sql, Target, connect};
+use hooks_push_worker::claim::ClaimRequest;
+use hooks_push_worker::store::{self, Pick, STATEMENTS};
 use hooks_testkit::db::TestDb;
+use hooks_testkit::proxy::{At, Proxy};
+use hooks_testkit::until;
 
 /// The partitions in the plan of a statement with these arguments.
 async fn partitions_in_plan(client: &tokio_postgres::Client, sql: Sql, args: &str) -> Vec<String> {
@@ -46,10 +49,11 @@ async fn statements_use_only_one_of_400_partitions() {
         (
             "store::FAN_OUT",
             format!(
-                "1, '{{a}}', '{{1}}', '{{d}}', array[{token}]::uuid[], 60, 'w', {day}, {lower}, {upper}, 1"
+                "1, '{{a}}', '{{1}}', '{{1}}', '{{f}}', '{{d}}', array[{token}]::uuid[], 60, 'w', {day}, {lower}, {upper}"
             ),
         ),
         ("store::FETCH_EVENTS", format!("'{{a}}', '{{1}}', '{{1}}', {lower}, {upper}, 10")),
+        ("store::FETCH_NEW", format!("'{{a}}', '{{1}}', '{{1}}', {lower}, {upper}, 10")),
         ("store::FETCH_BODY", format!("'a', 1, {lower}")),
     ];
     for (name, args) in &worker {
@@ -88,25 +92,67 @@ async fn backlog_of_one_subscription_does_not_slow_down_others() {
     let claims = claim_up_to(&session, 10).await;
     let of = |id: &str| claims.iter().filter(|claim| claim.subscription == id).count();
     assert_eq!((of(&heavy), of(&light)), (5, 5), "an even share");
-    // Count the rows that a claim reads, because its duration would vary.
-    let reads = |row: tokio_postgres::Row| row.get::<_, i64>(0);
-    let count =
-        "select idx_tup_fetch + seq_tup_read from pg_stat_xact_user_tables where relname = 'deliveries'";
+    let (picked, read) = rows_read_by_pick(&rig, &[], &[heavy, light]).await;
+    assert!(picked == 2 && read < 100, "{read} rows read to select {picked} subscriptions");
+}
+
+/// How many subscriptions a pick selects, and how many cursors and deliveries it reads. Its duration would vary.
+async fn rows_read_by_pick(rig: &Rig, sources: &[String], subscriptions: &[String]) -> (usize, i64) {
+    let session = rig.claiming_session().await;
+    let count = "select sum(idx_tup_fetch + seq_tup_read)::bigint from pg_stat_xact_user_tables
+        where relname in ('deliveries', 'subscription_cursors', 'push_subscriptions')";
     session.batch_execute("begin").await.expect("begin");
-    let before = reads(session.query_one(count, &[]).await.expect("stats"));
-    let pick = hooks_push_worker::store::Pick {
-        protocol: 1,
-        paused_sources: &[],
-        skip: &[],
-        limit: 10,
-        only_proven: false,
-        min_due: time::OffsetDateTime::UNIX_EPOCH,
+    let pick =
+        Pick { protocol: 1, sources, subscriptions, paused_sources: &[], limit: 10, only_proven: false };
+    let (picked, _) = store::pick(&session, &pick).await.expect("picked");
+    (picked.len(), session.query_one(count, &[]).await.expect("stats").get(0))
+}
+
+#[tokio::test]
+async fn claim_reads_nothing_of_subscriptions_that_are_idle_or_wait_for_a_retry() {
+    let rig = Rig::new().await;
+    rig.subscribe("one", "http://127.0.0.1:9/").await;
+    let others = "insert into push_subscriptions (id, name, source, url, secret, created_by)
+            select 'sub_' || n, n, 'other', 'http://127.0.0.1:9/', '', 'test' from generate_series(1, 2000) n;
+        insert into subscription_cursors (subscription_id, source, cursor) select 'sub_' || n, 'other', 0 from generate_series(1, 2000) n;
+        insert into deliveries (id, subscription_id, source, sequence, received_at, state, attempts, cycle_attempts, next_attempt_at)
+            select 'dlv_' || n, 'sub_' || n, 'other', 1, now(), 'pending', 1, 1, now() + interval '1 hour' from generate_series(1, 1000) n;
+        analyze";
+    rig.db.client().await.batch_execute(others).await.expect("stored");
+    rig.events(1).await;
+    let (picked, read) = rows_read_by_pick(&rig, &[SOURCE.to_owned()], &[]).await;
+    assert!(picked == 1 && read < 20, "{read} rows read to select {picked} subscriptions");
+}
+
+/// The pick is one round trip. The fan-out cannot end here, so whatever is sent after it has not waited for a response.
+#[tokio::test]
+async fn new_event_needs_two_round_trips() {
+    let rig = Rig::new().await;
+    rig.subscribe("one", "http://127.0.0.1:9/").await;
+    let proxy = Proxy::to_database(&rig.db.url_for("push_worker")).await;
+    let target = Target::parse(&proxy.url(&rig.db.url_for("push_worker")).into()).expect("a URL");
+    let session = connect(&target, &SessionOptions::unhurried("test")).await.expect("a session");
+    let request = ClaimRequest { sources: vec![SOURCE.to_owned()], ..claim_request(10) };
+    let claim = || hooks_push_worker::claim::claim(&session, &request, |_| false);
+    // The first claim prepares the statements.
+    rig.events(1).await;
+    claim().await.expect("a claim");
+
+    rig.events(1).await;
+    let blocker = rig.db.client().await;
+    blocker.batch_execute("begin; lock deliveries in share mode").await.expect("a lock");
+    let statements = proxy.count(At::sql(|_| true).always());
+    let release = async {
+        // begin and pick; fan-out, commit, definition, event and confirmation.
+        until(PATIENCE, "seven statements", async || statements.fired() == 7).await;
+        blocker.batch_execute("commit").await.expect("commit");
     };
-    let picked = hooks_push_worker::store::pick(&session, &pick).await.expect("picked");
-    let after = reads(session.query_one(count, &[]).await.expect("stats"));
-    session.batch_execute("rollback").await.expect("rollback");
-    assert_eq!(picked.len(), 2);
-    assert!(after - before < 100, "{} rows read to select subscriptions", after - before);
+    let (batch, ()) = tokio::join!(claim(), release);
+    let batch = batch.expect("a claim");
+    assert_eq!(
+        (batch.claims.len(), batch.events.len(), batch.active.len(), statements.fired()),
+        (1, 1, 1, 7)
+    );
 }
 
 #[tokio::test]
@@ -121,5 +167,5 @@ async fn plan_for_an_empty_table_does_not_read_finished_deliveries() {
         _ => None,
     });
     let scans: Vec<&str> = lines.filter(|line| line.contains(" on deliveries")).collect();
-    assert!(scans.len() == 2 && scans.iter().all(|scan| scan.contains("deliveries_due")), "{scans:?}");
+    assert!(scans.len() == 3 && scans.iter().all(|scan| scan.contains("deliveries_due")), "{scans:?}");
 }

@@ -150,9 +150,9 @@ async fn failing_receivers_do_not_delay_others() {
         )
         .await;
     let worker = rig.worker("concurrency: 64, attempt_timeout: 300s, lease: 400s").await;
-    // When the circuits of all refusing receivers are open, the hanging ones hold as many slots as they can get.
+    // When all refusing receivers have been paused, the hanging ones hold as many slots as they can get.
     until(PATIENCE, "the failing receivers to hold all slots that they can get", async || {
-        let open = "select count(*) from subscription_cursors where probe_at is not null";
+        let open = "select count(*) from subscription_cursors where backoff_seconds > 0";
         slow.in_flight() >= 20 && rig.db.query_one(open, &[]).await.get::<_, i64>(0) == 20
     })
     .await;

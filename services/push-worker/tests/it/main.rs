@@ -14,3 +14,4 @@ mod replays;
 mod rig;
 mod signatures;
 mod stopping;
+mod window;

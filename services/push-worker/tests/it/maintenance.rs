@@ -1,6 +1,8 @@
 //! Tests of database maintenance: partitions and retention.
 
-use crate::rig::{Rig, claim_request, claim_up_to, final_failure, only_claim, record, retryable, success};
+use crate::rig::{
+    Rig, claim, claim_request, claim_up_to, final_failure, only_claim, record, retryable, success,
+};
 use hooks_core::Secret;
 use hooks_core::config::{Config, Retention, Service, parse};
 use hooks_core::db::{Session, SessionOptions, Target, connect};
@@ -10,7 +12,6 @@ use hooks_core::service::Running as _;
 use hooks_inspector::ops::push::{deliveries, subscriptions};
 use hooks_maintenance::{Error, Report, RunResult, STATEMENTS, Settings};
 use hooks_push_worker::app;
-use hooks_push_worker::claim::claim;
 use hooks_push_worker::seams::Seams;
 use hooks_testkit::db::TestDb;
 use hooks_testkit::gate::Gate;

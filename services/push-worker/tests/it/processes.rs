@@ -195,7 +195,9 @@ async fn wk13_max_in_flight_holds_across_workers() {
     let rig = Rig::new().await;
     let receiver = Receiver::start().await;
     receiver.respond("/", Script::status(200).delay(Duration::from_millis(2500)));
-    rig.subscribe("one", &receiver.url("/")).await;
+    let mut new = NewSubscription::new("one", SOURCE, &receiver.url("/"));
+    new.settings.max_in_flight = 10;
+    rig.subscribe_with(new).await;
     rig.many_events(100).await;
     let push = "lease: 12s, attempt_timeout: 8s, connect_timeout: 5s, margin: 1s, drain: 8s";
     let (one, two) = (rig.worker(push).await, rig.worker(push).await);
@@ -286,27 +288,25 @@ async fn wk15_ordered_subscription_receives_events_in_order_from_four_workers() 
 #[tokio::test]
 async fn wk16_nothing_is_sent_after_a_delete_or_pause_during_a_fan_out() {
     use hooks_core::db::Transaction;
-    use hooks_push_worker::store::{self, Limits, Pick};
+    use hooks_push_worker::store::{self, Pick, Quota, Take};
     for deletes in [true, false] {
         let rig = Rig::new().await;
         let subscription = rig.subscribe("one", "http://127.0.0.1:9/").await;
         rig.events(3).await;
         let (session, operator) = (rig.session().await, rig.operator().await);
-        let min_due = OffsetDateTime::UNIX_EPOCH;
         let transaction = Transaction::begin(&session).await.expect("begin");
-        let pick =
-            Pick { protocol: 1, paused_sources: &[], skip: &[], limit: 1, only_proven: false, min_due };
-        let picked = store::pick(&session, &pick).await.expect("picked");
-        let day = picked[0].day.expect("a day");
-        let quotas = [(subscription.clone(), 3)].into();
-        let limits =
-            Limits { protocol: 1, worker: "test", lease: LEASE, budget: 3, quotas: &quotas, min_due };
-        let ids: Vec<String> = (0..3).map(|n| format!("dlv_{n}")).collect();
-        let tokens: Vec<_> = ids.iter().map(|_| uuid::Uuid::new_v4()).collect();
-        let subscriptions = [subscription.clone()];
-        let created =
-            store::fan_out(&session, &limits, &subscriptions, day, &ids, &tokens).await.expect("created");
-        assert_eq!(created.len(), 3);
+        let sources = &[SOURCE.to_owned()];
+        let pick = Pick {
+            protocol: 1,
+            sources,
+            subscriptions: &[],
+            paused_sources: &[],
+            limit: 1,
+            only_proven: false,
+        };
+        let picked = store::pick(&session, &pick).await.expect("picked").0.remove(0);
+        let (lease, quotas) = (claim_request(3).lease, [Quota { picked, most: 3, window: 3 }]);
+        let take = Take { lease: &lease, quotas: &quotas, definitions: &[], inline: 0 };
         let act = async {
             match deletes {
                 true => subscriptions::delete(&operator, "tester", &subscription).await.map(|_| ()),
@@ -320,7 +320,8 @@ async fn wk16_nothing_is_sent_after_a_delete_or_pause_during_a_fan_out() {
                 !rig.db.query(waiting, &[]).await.is_empty()
             })
             .await;
-            transaction.commit().await.expect("commit");
+            let taken = store::take(&session, transaction, &take, &mut Vec::new()).await.expect("committed");
+            assert_eq!(taken.claims.len(), 3);
         };
         let (acted, ()) = tokio::join!(act, commit);
         acted.expect("the operator's action");

@@ -4,56 +4,12 @@ use crate::rig::*;
 use hooks_core::config::RetrySchedule;
 use hooks_inspector::ops::push::{deliveries, subscriptions};
 use hooks_push::settings::NewSubscription;
-use hooks_push_worker::store::{self, Health, HealthRules, LastFailure};
+use hooks_push_worker::store::{self, Health};
 use hooks_testkit::gate::Gate;
 use hooks_testkit::receiver::{Receiver, Script};
 use hooks_testkit::until;
 use serde_json::json;
 use std::time::Duration;
-
-const RULES: HealthRules = HealthRules {
-    open_after: 5,
-    first_pause: Duration::from_secs(5),
-    longest_pause: Duration::from_secs(300),
-    disable_after: Duration::from_secs(5 * 86_400),
-};
-
-#[tokio::test]
-async fn circuit_opens_after_five_strikes_and_closes_after_a_success() {
-    let rig = Rig::new().await;
-    let (session, operator) = (rig.session().await, rig.operator().await);
-    let id = rig.subscribe("one", "http://127.0.0.1:9/").await;
-    rig.many_events(20).await;
-    let said = async |health: Health| {
-        let all = [(id.clone(), health)];
-        store::update_health(&session, &RULES, &all).await.expect("updated");
-        subscriptions::show(&operator, &id).await.expect("there")
-    };
-    let strike = || Health { strikes: 1, failure: Some(LastFailure::default()), ..Health::default() };
-    for n in 1..=4 {
-        let seen = said(strike()).await;
-        assert_eq!((seen.consecutive_failures, seen.probe_at), (n, None));
-    }
-    let seen = said(strike()).await;
-    assert!(
-        seen.consecutive_failures == 5 && seen.probe_at.is_some() && seen.failing_since.is_some(),
-        "{seen:?}"
-    );
-    assert_eq!(claim_up_to(&session, 10).await, [], "no request before the probe");
-    rig.db.execute("update subscription_cursors set probe_at = now()", &[]).await;
-    assert_eq!(claim_up_to(&session, 10).await.len(), 1, "one probe");
-    assert_eq!(claim_up_to(&session, 10).await, [], "no second request during the probe");
-    let first = said(strike()).await.probe_at;
-    let mut later = first;
-    for _ in 0..12 {
-        later = said(strike()).await.probe_at;
-    }
-    let longest = time::OffsetDateTime::now_utc() + Duration::from_secs(301);
-    assert!(later > first && later < Some(longest), "pauses double, up to five minutes");
-    let healed = said(Health { succeeded: true, ..Health::default() }).await;
-    assert_eq!((healed.consecutive_failures, healed.probe_at, healed.failing_since), (0, None, None));
-    assert_eq!(claim_up_to(&session, 10).await.len(), 9, "max_in_flight without the probe");
-}
 
 #[tokio::test]
 async fn fn15_late_attempts_do_not_change_the_health_of_the_receiver() {
@@ -86,11 +42,8 @@ async fn subscription_that_fails_for_days_is_disabled_and_keeps_its_deliveries()
     let claimed = rig.one_claimed(&session).await;
     record(&session, retryable(&claimed)).await;
     rig.db.execute("update subscription_cursors set failing_since = now() - interval '6 days'", &[]).await;
-    let said = [(
-        claimed.subscription.clone(),
-        Health { answered: true, failure: Some(LastFailure::default()), ..Health::default() },
-    )];
-    store::update_health(&session, &RULES, &said).await.expect("updated");
+    let said = [(claimed.subscription.clone(), Health { failures: 1, ..Health::default() })];
+    store::update_health(&session, Duration::from_secs(5 * 86_400), &said).await.expect("updated");
     let cursor = rig.db.query_one("select state, state_reason from subscription_cursors", &[]).await;
     assert_eq!((cursor.get(0), cursor.get(1)), ("disabled", "failing"));
     rig.advance(100.0).await;

@@ -9,7 +9,6 @@ use hooks_inspector::ops::push::error::OperatorError;
 use hooks_inspector::ops::push::event_replay::{Push, To, replay_event};
 use hooks_inspector::ops::push::{secrets, subscriptions};
 use hooks_push::settings::NewSubscription;
-use hooks_push_worker::claim::claim;
 use hooks_push_worker::outcome::{Outcome, judge};
 use hooks_push_worker::store::Claimed;
 use serde_json::json;
@@ -88,9 +87,8 @@ async fn rp5_a_pending_delivery_is_sent_now_and_keeps_its_place_in_the_schedule(
     let refused = deliveries::retry(&operator, "tester", &claimed.id).await.expect_err("it is being sent");
     assert!(matches!(&refused, OperatorError::NotRetryable { state } if state == "processing"), "{refused}");
     record(&session, retryable(&claimed)).await;
-    // The receiver's circuit is open, too.
-    let open =
-        "update subscription_cursors set strikes = 5, probe_at = clock_timestamp() + interval '1 hour'";
+    // The whole subscription pauses, too.
+    let open = "update subscription_cursors set backoff_until = clock_timestamp() + interval '1 hour'";
     rig.db.execute(open, &[]).await;
     assert_eq!(claim_up_to(&session, 1).await, []);
     deliveries::retry(&operator, "tester", &claimed.id).await.expect("retried");

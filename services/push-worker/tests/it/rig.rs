@@ -11,13 +11,15 @@ use hooks_push::destination::{Policy, SystemResolver};
 use hooks_push::settings::{NewSubscription, Start};
 use hooks_push_worker::app::{self, Running};
 use hooks_push_worker::backoff::DueReason;
-use hooks_push_worker::claim::{Batch, ClaimRequest, Unproven, claim};
+use hooks_push_worker::claim::{Again, Batch, ClaimError, ClaimRequest};
 use hooks_push_worker::outcome::{Outcome, Verdict};
 use hooks_push_worker::seams::Seams;
-use hooks_push_worker::store::{self, Claimed, Recorded, Row};
+use hooks_push_worker::slot::Capacity;
+use hooks_push_worker::store::{self, Claimed, Lease, Recorded, Row};
+use hooks_push_worker::window::Windows;
 use hooks_testkit::db::TestDb;
 use hooks_testkit::until;
-use std::collections::HashSet;
+use std::collections::HashMap;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
@@ -61,6 +63,13 @@ impl Rig {
     /// Opens a new session with the role of the worker.
     pub async fn session(&self) -> Session {
         self.session_as("push_worker").await
+    }
+
+    /// The same with the settings of the claiming loop, which plans each statement once.
+    pub async fn claiming_session(&self) -> Session {
+        let target = Target::parse(&Secret::from(self.db.url_for("push_worker"))).expect("a URL");
+        let options = SessionOptions { generic_plans: true, ..SessionOptions::service("test") };
+        connect(&target, &options).await.expect("a connection")
     }
 
     /// Opens a new session with the role of the inspector, for operators' actions.
@@ -314,18 +323,37 @@ impl Delivery {
 /// The request of a worker that holds no deliveries.
 pub fn claim_request(budget: usize) -> ClaimRequest {
     ClaimRequest {
-        protocol: PROTOCOL_VERSION,
-        worker: "test".into(),
-        lease: LEASE,
-        budget,
-        only_proven: false,
-        unproven: Unproven { holding: HashSet::new(), more: usize::MAX },
-        may_reclaim: true,
-        max_lost_claims: 10,
+        lease: Lease { protocol: PROTOCOL_VERSION, worker: "test".into(), length: LEASE },
+        sources: Vec::new(),
+        subscriptions: Vec::new(),
         paused_sources: Vec::new(),
-        skip: Vec::new(),
-        min_due: OffsetDateTime::UNIX_EPOCH,
+        capacity: Capacity {
+            budget,
+            only_proven: false,
+            free: 100_000,
+            held: HashMap::new(),
+            more_for_unproven: 100_000,
+            may_reclaim: true,
+        },
+        windows: Windows::new(Duration::from_secs(30)),
+        max_lost_claims: 10,
+        inline: 1 << 10,
     }
+}
+
+/// Claims after a scan, as a worker does without notifications. If the first subscriptions yield nothing, it goes on to the others.
+pub async fn claim(session: &Session, request: &ClaimRequest) -> Result<Batch, ClaimError> {
+    let request = ClaimRequest { subscriptions: store::with_work(session, &[]).await?, ..request.clone() };
+    let batch = hooks_push_worker::claim::claim(session, &request, |_| false).await?;
+    let at_once = batch.unfinished.iter().filter(|(_, again)| *again == Again::After(Duration::ZERO));
+    let subscriptions: Vec<String> = at_once.map(|(id, _)| id.clone()).collect();
+    if batch.claims.is_empty() && batch.failed.is_none() && !subscriptions.is_empty() {
+        return hooks_push_worker::claim::claim(session, &ClaimRequest { subscriptions, ..request }, |_| {
+            false
+        })
+        .await;
+    }
+    Ok(batch)
 }
 
 pub async fn claim_up_to(session: &Session, budget: usize) -> Vec<Claimed> {

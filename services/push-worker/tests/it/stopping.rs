@@ -74,13 +74,15 @@ async fn subscription_that_cannot_be_read_fails_alone() {
     rig.events(3).await;
     let worker = rig.worker("").await;
     until(PATIENCE, "the broken subscriptions to be disabled", async || {
-        let sql = "select from subscription_cursors where state = 'disabled' and state_reason ~ 'cannot be read' and cursor = 0";
+        let sql =
+            "select from subscription_cursors where state = 'disabled' and state_reason ~ 'cannot be read'";
         rig.db.query(sql, &[]).await.len() == broken.len()
     })
     .await;
     receiver.wait_for(3, PATIENCE).await;
     worker.stop().await;
-    assert_eq!(receiver.requests_to("/sound").len(), 3);
+    assert_eq!((receiver.requests_to("/sound").len(), receiver.requests_to("/broken").len()), (3, 0));
+    assert_eq!(rig.count("failed").await + rig.count("processing").await, 0, "their events wait");
     let listed = hooks_inspector::ops::push::subscriptions::list(&rig.operator().await, None).await;
     assert_eq!(listed.expect("operators can still list them").len(), 5);
 }

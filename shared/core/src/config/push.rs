@@ -155,7 +155,7 @@ impl PushSettings {
             connect_timeout: or("connect_timeout", 10),
             margin: or("margin", 10),
             drain: or("drain", 30),
-            concurrency: table.count("concurrency", 1, 100_000).unwrap_or(256) as usize,
+            concurrency: table.count("concurrency", 1, 100_000).unwrap_or(1024) as usize,
             max_connections: super::settings::max_connections(&table, 5, 8),
             retry,
             history: or("history", 30 * 86_400),

@@ -3,7 +3,7 @@
 use super::session::Session;
 
 /// The newest migration that this build knows.
-pub const SCHEMA_VERSION: i32 = 17;
+pub const SCHEMA_VERSION: i32 = 18;
 
 /// The claim protocol of this build (law L12 in services/push-worker/README.md).
 pub const PROTOCOL_VERSION: i32 = 2;

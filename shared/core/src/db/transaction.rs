@@ -27,6 +27,12 @@ impl<'a> Transaction<'a> {
         self.end("rollback").await
     }
 
+    /// Rolls back without waiting for the server. Later statements of the session run after the rollback.
+    pub fn abandon(mut self) {
+        let _ = futures_util::FutureExt::now_or_never(self.session.batch_execute("rollback"));
+        self.open = false;
+    }
+
     async fn end(mut self, word: &str) -> Result<(), Error> {
         self.session.batch_execute(word).await?;
         self.open = false;

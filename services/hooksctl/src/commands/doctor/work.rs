@@ -10,6 +10,7 @@ use crate::output::quoted;
 use crate::server::Endpoint;
 use anyhow::Result;
 use hooks_core::config::SYSTEM_SOURCE;
+use hooks_push::window;
 use serde_json::Value;
 use std::collections::BTreeSet;
 use time::format_description::well_known::Rfc3339;
@@ -39,7 +40,12 @@ async fn deliveries(inspector: &Endpoint) -> Result<Vec<Finding>> {
     let mut findings = Vec::new();
     for one in subscriptions {
         let alone = subscriptions.iter().filter(|other| other["source"] == one["source"]).count() == 1;
-        findings.extend(subscription(inspector, one, alone).await?);
+        let found = subscription(inspector, one, alone).await?;
+        findings.extend(found.or_else(|| {
+            let (name, window) = (text(one, "name")?, small_window(one)?);
+            let show = format!("hooksctl push show {}", quoted(&name));
+            Some(Finding::warning("deliveries", format!("{name}: {window}")).command(show))
+        }));
     }
     if findings.is_empty() {
         let brief = match subscriptions.len() {
@@ -68,6 +74,16 @@ async fn deliveries(inspector: &Endpoint) -> Result<Vec<Finding>> {
         findings.push(advice.command(format!("hooksctl push add {SYSTEM_SOURCE} URL --name alerts")));
     }
     Ok(findings)
+}
+
+/// Says how few requests a receiver in trouble gets while events wait. One that is merely at its capacity is not in trouble.
+fn small_window(one: &Value) -> Option<String> {
+    let reason =
+        one["window_reason"].as_str().filter(|reason| *reason != "slow" && number(one, "queue_depth") > 0)?;
+    Some(match one["backoff_until"].is_null() {
+        true => window::sending(number(one, "window"), Some(reason)),
+        false => format!("Sending nothing for now{}", window::because(Some(reason))),
+    })
 }
 
 /// Reports a subscription that is disabled, or paused while events wait, or whose newest failed or pending delivery has a problem.
@@ -104,9 +120,10 @@ async fn subscription(inspector: &Endpoint, one: &Value, alone: bool) -> Result<
         };
         let event = format!("{}/{}", text(newest, "source").unwrap_or_default(), number(newest, "sequence"));
         let problem = format!("{problem}{}", unreadable_secret(inspector, newest).await?);
+        let window = small_window(one).map(|words| format!(". {words}")).unwrap_or_default();
         let to = if alone { String::new() } else { format!(" --to {}", quoted(&name)) };
         return Ok(Some(
-            Finding::warning("deliveries", format!("{name}: {count} {state}, {problem}"))
+            Finding::warning("deliveries", format!("{name}: {count} {state}, {problem}{window}"))
                 .command(format!("hooksctl deliveries show {event}{to}")),
         ));
     }

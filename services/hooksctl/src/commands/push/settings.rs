@@ -30,7 +30,9 @@ pub struct Settings {
         hide_short_help = true
     )]
     resign: Option<bool>,
-    /// Concurrent requests [default: 10]
+    /// Most concurrent requests [default: 256]
+    ///
+    /// The relay starts with 10, and sends more only if the receiver keeps up.
     #[arg(long, value_name = "N")]
     max_in_flight: Option<i32>,
     /// Rate limit, in requests per second

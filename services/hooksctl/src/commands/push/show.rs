@@ -8,6 +8,7 @@ use crate::output::{
 use crate::server::Endpoint;
 use crate::server::subscriptions;
 use anyhow::Result;
+use hooks_push::window;
 use serde_json::Value;
 
 /// The column that is left out if no subscription has a filter.
@@ -102,7 +103,10 @@ fn count(one: &Value, name: &str) -> String {
 
 fn status(one: &Value) -> String {
     let (mark, word) = match text(one, "state").as_deref() {
-        Some("active") if text(one, "probe_at").is_some() => (Mark::Bad, "Not responding"),
+        Some("active") if text(one, "backoff_until").is_some() => match one["window_reason"].as_str() {
+            Some("no_response") => (Mark::Bad, "Not responding"),
+            _ => (Mark::Warning, "Backing off"),
+        },
         Some("active") if number(one, "queue_depth") > 0 && text(one, "failing_since").is_some() => {
             (Mark::Retry, "Retrying")
         }
@@ -144,12 +148,14 @@ pub async fn print(global: &Global, inspector: &Endpoint, one: &Value) -> Result
         line(&step("Send the backlog now", &send_backlog(&shown("name"))))?;
     }
     line("")?;
+    let window = window::describe(number(one, "window"), one["window_reason"].as_str());
     facts(&[
         ("Source", shown("source")),
         ("URL", shown("url")),
         ("Filter", filter(one).unwrap_or_default()),
         ("Signing", shown("signing")),
         ("Limits", limits(one)),
+        ("Window", if one["ordered"] == true { String::new() } else { window }),
         (
             "Retries",
             one["retry"].as_object().map(|_| printable(&one["retry"].to_string())).unwrap_or_default(),
@@ -169,12 +175,14 @@ fn send_backlog(name: &str) -> String {
 }
 
 fn limits(one: &Value) -> String {
-    let mut all = vec![format!("{} concurrent requests", number(one, "max_in_flight"))];
+    let mut all = vec![match one["ordered"] == true {
+        true => {
+            format!("one at a time, in order (on failure: {})", text(one, "on_failure").unwrap_or_default())
+        }
+        false => format!("up to {} concurrent requests", number(one, "max_in_flight")),
+    }];
     if let Some(rate) = one.get("rate").and_then(Value::as_f64) {
         all.push(format!("{rate} per second"));
-    }
-    if one.get("ordered").and_then(Value::as_bool) == Some(true) {
-        all.push(format!("in order (on failure: {})", text(one, "on_failure").unwrap_or_default()));
     }
     all.join(", ")
 }

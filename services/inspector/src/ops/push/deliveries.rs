@@ -47,7 +47,7 @@ pub struct Plan {
     pub newest: Option<OffsetDateTime>,
 }
 
-/// Makes a failed or pending delivery due now and lets one request through an open circuit. A failed delivery begins a new
+/// Makes a failed or pending delivery due now and ends a pause of the window. A failed delivery begins a new
 /// retry cycle; its earlier attempts stay in the history.
 pub async fn retry(session: &Session, actor: &str, id: &str) -> Result<(), OperatorError> {
     transaction(session, async {
@@ -57,8 +57,11 @@ pub async fn retry(session: &Session, actor: &str, id: &str) -> Result<(), Opera
             return Err(OperatorError::NotActive { state });
         }
         let day = Day::of(found.received_at);
-        let changed = session.row(RETRY_DELIVERY, &[&id, &day.start(), &day.end()]).await?;
-        if changed.is_some_and(|row| row.get("changed")) {
+        let mut changed = session.run(RETRY_DELIVERY, &[&id, &day.start(), &day.end()]).await?;
+        if changed > 0 || found.state == "pending" {
+            changed += session.run(END_BACKOFF, &[&found.subscription_id]).await?;
+        }
+        if changed > 0 {
             return audit(session, actor, "delivery.retry", id, 1, None).await;
         }
         // Read the state again under the lock: it explains why nothing changed.
@@ -123,7 +126,7 @@ async fn send_now(
     for ids in ids.chunks(BATCH as usize) {
         let rows = transaction(session, async {
             lock(session, filter.subscription.as_deref().unwrap_or_default()).await?;
-            session.run(CLOSE_CIRCUIT, &[&filter.subscription]).await?;
+            session.run(END_BACKOFF, &[&filter.subscription]).await?;
             let rows = session.rows(SEND_NOW, &[&ids]).await?;
             audit_replayed(session, actor, filter, rows.len() as i64).await.map(|()| rows)
         })
@@ -172,7 +175,7 @@ async fn replay_batch(
             }
         }
         if batch.count > 0 {
-            session.run(CLOSE_CIRCUIT, &[subscription]).await?;
+            session.run(END_BACKOFF, &[subscription]).await?;
             audit_replayed(session, actor, filter, batch.count).await?;
         }
         let full = picked.len() as i64 == BATCH;
@@ -218,7 +221,9 @@ pub async fn cancel_where(
             lock(session, subscription).await?;
             let count =
                 session.rows(CANCEL_WHERE, &[&subscription, &from, &to, &source, &BATCH]).await?.len() as i64;
-            session.run(END_FAILING, &[&subscription]).await?;
+            if count < BATCH {
+                session.run(END_FAILING, &[&subscription]).await?;
+            }
             if count > 0 || cancelled == 0 {
                 audit(session, actor, "delivery.cancel_many", subscription, count, None).await?;
             }

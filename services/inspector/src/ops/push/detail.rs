@@ -3,7 +3,7 @@
 use super::error::OperatorError;
 use super::statements::{SHOW_DELIVERY, SIGNED_AT};
 use crate::ops::standing::cause;
-use crate::phrases::{counted, duration, not_responding};
+use crate::phrases::{backing_off, counted, duration};
 use crate::store::deliveries::{Attempt, Delivery, attempts, by_ids};
 use hooks_core::config::RetrySchedule;
 use hooks_core::db::{FromRow, Session};
@@ -25,8 +25,7 @@ pub struct Detail {
     pub surroundings: Surroundings,
     /// The status in words, including what holds the delivery up.
     pub why: String,
-    /// When the next attempt is planned. Null while the receiver does not respond, because then all deliveries of the
-    /// subscription wait for one of them.
+    /// When the next attempt is planned. Null while the whole subscription waits.
     #[serde(with = "rfc3339::option")]
     pub planned_at: Option<OffsetDateTime>,
     /// The attempts, oldest first. Contains at most the newest 500.
@@ -61,7 +60,7 @@ pub struct Surroundings {
     #[serde(skip)]
     ordered: bool,
     #[serde(skip)]
-    max_in_flight: i32,
+    window_size: i32,
     #[serde(skip)]
     rate: Option<f32>,
     #[serde(skip)]
@@ -71,9 +70,9 @@ pub struct Surroundings {
     #[serde(skip)]
     state_by: Option<String>,
     #[serde(skip)]
-    probe_at: Option<OffsetDateTime>,
+    backoff_until: Option<OffsetDateTime>,
     #[serde(skip)]
-    strikes: i32,
+    window_reason: Option<String>,
     /// The subscription's own retry schedule.
     #[serde(skip)]
     schedule: Option<Value>,
@@ -194,8 +193,11 @@ impl Surroundings {
         }
         if self.ordered && self.ahead > 0 {
             format!("Waiting for {}, to keep the order.", counted(self.ahead, "earlier event"))
-        } else if self.in_flight >= self.max_in_flight {
-            format!("Waiting: {} in progress, the subscription's limit.", counted(self.in_flight, "request"))
+        } else if self.in_flight >= self.window_size {
+            format!(
+                "Waiting: {} in progress, as many as the receiver gets at a time.",
+                counted(self.in_flight, "request")
+            )
         } else if self.room == 0 && self.rate.is_some() {
             "Waiting for the subscription's rate limit.".to_owned()
         } else {
@@ -209,7 +211,9 @@ impl Surroundings {
             let cause = cause(self.state_by.as_deref(), self.state_reason.as_deref());
             return Some(format!("The subscription is {}{cause}.", delivery.subscription_state));
         }
-        self.probe_at.filter(|at| *at > self.now).map(|at| not_responding(self.strikes, at - self.now))
+        self.backoff_until
+            .filter(|at| *at > self.now)
+            .map(|at| backing_off(self.window_reason.as_deref(), at - self.now))
     }
 }
 

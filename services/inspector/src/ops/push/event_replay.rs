@@ -147,6 +147,7 @@ async fn push_found(
         lock_live(session, subscription).await?;
         let row = session.row(REPLAY_EVENT, &[&subscription, &id, &source, &sequence, &received_at]).await?;
         let delivery: String = row.ok_or(OperatorError::UnderWay)?.get("id");
+        session.run(END_BACKOFF, &[&subscription]).await?;
         let details = json!({"source": source, "sequence": sequence, "delivery": delivery});
         audit(session, actor, "event.replay", subscription, 1, Some(details)).await?;
         Ok(delivery)

@@ -13,7 +13,16 @@ hooks_core::statements! {
          order by id";
     pub(super) LOCK_CURSOR = include_str!("store/lock_cursor.sql");
     pub(super) SET_STATE = include_str!("store/set_state.sql");
-    pub(super) CLOSE_CIRCUIT = include_str!("store/close_circuit.sql");
+    /// Ends the pause of the window of subscription $1, if there is one. Requires the lock on its cursor row.
+    pub(super) END_BACKOFF =
+        "update subscription_cursors set backoff_until = null, backoff_seconds = 0, window_version = window_version + 1
+         where subscription_id = $1 and backoff_until > clock_timestamp()";
+    /// The same, and forgets what is known about the receiver.
+    pub(super) RESET_WINDOW =
+        "update subscription_cursors
+         set backoff_until = null, backoff_seconds = 0, window_version = window_version + 1, window_size = 10,
+             window_reason = null, baseline_seconds = null, baseline_failures = null, baseline_until = null
+         where subscription_id = $1";
     pub(super) DELETE_SUBSCRIPTION = include_str!("store/delete_subscription.sql");
     pub(super) LIST_SUBSCRIPTIONS = include_str!("store/list_subscriptions.sql");
     /// The subscription, event and state of a delivery.

@@ -79,11 +79,16 @@ pub struct Subscription {
     pub queue_depth: i64,
     /// Failed deliveries; 1001 means more than 1000.
     pub failed: i64,
-    /// Timeouts and failed connections in a row.
+    /// Failed tries in a row.
     pub consecutive_failures: i32,
-    /// The receiver does not respond. At this time, a single request tests whether it is back.
+    /// How many requests may be open now. It adapts to the receiver, up to `max_in_flight`.
+    pub window: i32,
+    /// Why the window is small: `rate_limited` (429), `server_errors` (5xx), `no_response`, `slow` (more requests made the
+    /// receiver slower), or `recovering`.
+    pub window_reason: Option<String>,
+    /// The receiver is overloaded or does not respond, so no request starts before this time.
     #[serde(with = "rfc3339::option")]
-    pub probe_at: Option<OffsetDateTime>,
+    pub backoff_until: Option<OffsetDateTime>,
     /// Since when no request has succeeded.
     #[serde(with = "rfc3339::option")]
     pub failing_since: Option<OffsetDateTime>,
@@ -195,7 +200,7 @@ pub async fn update(
         audit(session, &desk.actor, "push.update", id, 1, Some(without_credentials(changes))).await?;
         let has_new_url = wanted.url != present.settings.url;
         if has_new_url {
-            session.run(CLOSE_CIRCUIT, &[&id]).await?;
+            session.run(RESET_WINDOW, &[&id]).await?;
         }
         Ok::<_, OperatorError>(has_new_url)
     })

@@ -34,6 +34,8 @@ const MORE: &[(&str, i64)] = &[
     ("statements::PICK_FAILED", 8_000),
     ("statements::RETRY_PICKED", 30_000),
     ("statements::CANCEL_WHERE", 25_000),
+    // Once per action, the index entries of the deliveries that it has cancelled: here, 20,000.
+    ("statements::END_FAILING", 25_000),
     // The subscription's backlog: here, a thousand deliveries.
     ("statements::DELETE_SUBSCRIPTION", 25_000),
 ];

@@ -6,7 +6,9 @@ insert into subscription_cursors (subscription_id, source, cursor, state) select
 insert into deliveries (id, subscription_id, source, sequence, received_at, state, attempts, cycle_attempts,
     next_attempt_at, failure, created_at, completed_at)
 select 'dlv_' || lpad(to_hex((extract(epoch from at) * 1000)::bigint), 12, '0') || w.id || n, w.id, w.source, n, at,
-    d.state, d.attempts, d.attempts, case when d.state = 'pending' then now() - random() * interval '1 hour' else at end,
+    d.state, d.attempts, d.attempts,
+    case when w.id = 'sub_busy' and n > w.last - 20 then now() + interval '1 day'
+        when d.state = 'pending' then now() - random() * interval '1 hour' else at end,
     case when d.state = 'failed' then 'attempts_exhausted' end, at + interval '1 second',
     case when d.state <> 'pending' then at + interval '2 seconds' end
 from fixture.origin, fixture.subscriptions w

@@ -145,6 +145,9 @@ async fn change(walker: &Walker<'_>, admin: &Browser, places: &Places) {
     walker
         .send(admin, "POST", "/api/deliveries/retry", json!({"subscription": "sub_down", "status": 503}))
         .await;
+    walker
+        .send(admin, "POST", "/api/deliveries/retry", json!({"subscription": "sub_busy", "state": "pending"}))
+        .await;
     for dry_run in [true, false] {
         let wish = json!({"subscription": "sub_replayed", "dry_run": dry_run});
         walker.send(admin, "POST", "/api/deliveries/cancel", wish).await;

@@ -4,7 +4,10 @@ select s.id, s.source, s.url as target_url, to_jsonb(s) - '{secret, previous_sec
     s.created_by, s.updated_at, '{}'::text[] as notes,
     case when s.previous_secret_until > clock_timestamp() then s.previous_secret_until end as previous_secret_until,
     c.state, c.state_reason, c.state_by, c.state_at, case when c.state <> 'active' then c.state_at end as paused_at,
-    c.cursor, n.behind, n.open, n.behind + n.open as queue_depth, n.failed, c.strikes as consecutive_failures, c.probe_at,
+    c.cursor, n.behind, n.open, n.behind + n.open as queue_depth, n.failed, c.consecutive_failures,
+    case when s.ordered then 1 else least(c.window_size, s.max_in_flight) end as window,
+    case when not s.ordered then c.window_reason end as window_reason,
+    case when c.backoff_until > clock_timestamp() then c.backoff_until end as backoff_until,
     c.failing_since, case when c.failing_since is not null then c.last_status end as last_status,
     case when c.failing_since is not null then c.last_error end as last_error,
     (select r.has_secrets or s.updated_at > now() - interval '10 seconds' from renewing_subscriptions r where r.id = s.id)

@@ -1,6 +1,6 @@
 -- Counts the deliveries that match a filter, by subscription and state: $1 subscription, $2 source, [$3, $4) when the event
 -- was received, $5 status of the last attempt, $6 ids, $7 state. These are the failed ones, and the pending ones that wait for
--- a retry or for an open circuit. Uses the indexes that contain only failed or only open deliveries.
+-- a retry or for the end of a pause. Uses the indexes that contain only failed or only open deliveries.
 select d.subscription_id, d.state, count(*) as count, min(d.received_at) as oldest, max(d.received_at) as newest
 from (
     select d.* from deliveries d
@@ -9,7 +9,7 @@ from (
     union all
     select d.* from deliveries d
     join subscription_cursors c on c.subscription_id = d.subscription_id and c.state = 'active'
-    where d.state = 'pending' and greatest(coalesce(d.claim_expires_at, d.next_attempt_at), c.probe_at) > now()
+    where d.state = 'pending' and greatest(coalesce(d.claim_expires_at, d.next_attempt_at), c.backoff_until) > now()
 ) d
 where ($1::text is null or d.subscription_id = $1)
     and ($2::text is null or d.source = $2)

@@ -1,6 +1,6 @@
 -- What determines when the deliveries $1 are sent: their subscriptions, and the deliveries before them.
-select d.id, d.lost_claims, d.unsent, d.unsent_because, clock_timestamp() as now, s.signing, s.ordered, s.max_in_flight,
-    s.rate, s.retry as schedule, c.state_reason, c.state_by, c.probe_at, c.strikes, r.busy as in_flight, r.room,
+select d.id, d.lost_claims, d.unsent, d.unsent_because, clock_timestamp() as now, s.signing, s.ordered, r.window_size,
+    s.rate, s.retry as schedule, c.state_reason, c.state_by, c.backoff_until, c.window_reason, r.busy as in_flight, r.room,
     (select count(*) from (select from deliveries a
         where d.state = 'pending' and a.subscription_id = d.subscription_id and a.state in ('pending', 'processing')
             and case when s.ordered then a.sequence < d.sequence else

@@ -1,0 +1,128 @@
+//! The window and events that a receiver cannot process, with real workers and default settings.
+
+use crate::rig::*;
+use hooks_inspector::ops::push::subscriptions;
+use hooks_push::settings::NewSubscription;
+use hooks_testkit::gate::Gate;
+use hooks_testkit::receiver::{Receiver, Script};
+use hooks_testkit::until;
+use serde_json::json;
+use std::time::Duration;
+
+async fn wait_for(rig: &Rig, condition: &str) {
+    let sql = format!("select exists (select from subscription_cursors where {condition})");
+    until(PATIENCE, condition, async || rig.db.query_one(&sql, &[]).await.get::<_, bool>(0)).await;
+}
+
+/// Gives the only subscription `count` deliveries that have failed once and are due in `seconds`.
+async fn waiting(rig: &Rig, count: i32, seconds: f64) {
+    rig.many_events(count).await;
+    let sql = "with moved as (update subscription_cursors set cursor = $1::int returning subscription_id)
+        insert into deliveries (id, subscription_id, source, sequence, received_at, state, attempts, cycle_attempts, next_attempt_at)
+        select 'dlv_' || sequence, subscription_id, source, sequence, received_at, 'pending', 1, 1, now() + make_interval(secs => $2)
+        from events, moved";
+    rig.db.execute(sql, &[&count, &seconds]).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn wn1_four_workers_grow_one_window_up_to_the_ceiling() {
+    let rig = Rig::new().await;
+    let receiver = Receiver::start().await;
+    receiver.respond("/", Script::status(200).delay(Duration::from_millis(200)));
+    let mut new = NewSubscription::new("one", SOURCE, &receiver.url("/"));
+    new.settings.max_in_flight = 20;
+    rig.subscribe_with(new).await;
+    let workers = futures_util::future::join_all((0..4).map(|_| rig.worker(""))).await;
+    rig.many_events(20_000).await;
+    wait_for(&rig, "window_size = 20").await;
+    let gate = Gate::closed();
+    receiver.respond("/", Script::status(200).after(gate.clone()));
+    let full = "select least(window_size, 20) from subscription_cursors";
+    until(PATIENCE, "the window to be full", async || {
+        gate.waiting() >= rig.db.query_one(full, &[]).await.get::<_, i32>(0) as usize
+    })
+    .await;
+    gate.open();
+    futures_util::future::join_all(workers.into_iter().map(Worker::stop)).await;
+    assert!((11..=20).contains(&receiver.most_in_flight()), "{}", receiver.most_in_flight());
+}
+
+#[tokio::test]
+async fn wn2_retry_after_pauses_the_subscription_until_its_url_changes() {
+    let rig = Rig::new().await;
+    let receiver = Receiver::start().await;
+    receiver.respond("/", Script::status(429).header("Retry-After", "200"));
+    let id = rig.subscribe("one", &receiver.url("/")).await;
+    rig.many_events(100).await;
+    let worker = rig.worker("").await;
+    wait_for(&rig, "backoff_until > now() + interval '100 seconds' and window_reason = 'rate_limited'").await;
+    assert_eq!(claim_up_to(&rig.session().await, 100).await, []);
+    assert!(receiver.requests().len() <= 20, "{}", receiver.requests().len());
+    let moved = json!({"url": receiver.url("/moved")}).as_object().cloned().expect("an object");
+    until(PATIENCE, "all results", async || rig.count("processing").await == 0).await;
+    subscriptions::update(&rig.operator().await, &desk(), &id, &moved).await.expect("changed");
+    until(PATIENCE, "all events", async || rig.count("delivered").await == 100).await;
+    worker.stop().await;
+}
+
+#[tokio::test]
+async fn wn3_receiver_that_is_away_gets_few_requests_and_then_everything() {
+    let rig = Rig::new().await;
+    let receiver = Receiver::start().await;
+    receiver.respond("/", Script::reset());
+    rig.subscribe("one", &receiver.url("/")).await;
+    rig.many_events(500).await;
+    let worker = rig.worker("").await;
+    wait_for(&rig, "window_size = 1 and backoff_seconds > 0 and window_reason = 'no_response'").await;
+    assert!(rig.count("pending").await < 100, "the backlog stays in the log");
+    receiver.respond("/", Script::status(200));
+    until(PATIENCE, "all events", async || rig.count("delivered").await == 500).await;
+    worker.stop().await;
+}
+
+#[tokio::test]
+async fn wn4_waiting_retries_block_no_new_events_with_or_without_a_filter() {
+    for filter in [None, Some(json!("n>=0"))] {
+        let rig = Rig::new().await;
+        let receiver = Receiver::start().await;
+        let mut new = NewSubscription::new("one", SOURCE, &receiver.url("/"));
+        new.settings.r#where = filter;
+        rig.subscribe_with(new).await;
+        waiting(&rig, 1_500, 3_600.0).await;
+        rig.many_events(50).await;
+        let worker = rig.worker("").await;
+        receiver.wait_for(50, PATIENCE).await;
+        worker.stop().await;
+    }
+}
+
+#[tokio::test]
+async fn wn5_retries_get_half_of_the_window_while_new_events_wait() {
+    for (window, new, expected) in [(10, 20, (5, 5)), (1, 20, (0, 1)), (10, 0, (10, 0))] {
+        let rig = Rig::new().await;
+        rig.subscribe("one", "http://127.0.0.1:9/").await;
+        rig.db.execute("update subscription_cursors set window_size = $1", &[&window]).await;
+        waiting(&rig, 30, -1.0).await;
+        rig.many_events(new).await;
+        let claims = claim_up_to(&rig.claiming_session().await, 100).await;
+        let retries = claims.iter().filter(|claim| claim.spent > 0).count();
+        assert_eq!((retries, claims.len() - retries), expected, "a window of {window}, {new} new events");
+    }
+}
+
+#[tokio::test]
+async fn wn6_broken_receiver_gets_ten_new_events_per_second() {
+    let rig = Rig::new().await;
+    rig.subscribe("one", "http://127.0.0.1:9/").await;
+    waiting(&rig, 1_000, 3_600.0).await;
+    rig.many_events(50).await;
+    let session = rig.claiming_session().await;
+    for (change, expected) in [
+        ("failing_since = now() - interval '2 minutes', recovered_at = now() - interval '3 minutes'", 1),
+        ("last_new_at = now() + interval '1 minute'", 0),
+        ("failing_since = now()", 9),
+    ] {
+        rig.db.execute(&format!("update subscription_cursors set {change}"), &[]).await;
+        assert_eq!(claim_up_to(&session, 100).await.len(), expected, "{change}");
+    }
+}
