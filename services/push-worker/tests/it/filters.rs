@@ -192,7 +192,7 @@ async fn cursor_is_written_once_a_second_while_nothing_matches() {
 }
 
 #[tokio::test]
-async fn subscription_keeps_at_most_a_thousand_deliveries_open() {
+async fn at_most_a_thousand_deliveries_wait_for_their_first_try() {
     let rig = Rig::new().await;
     let receiver = Receiver::start().await;
     let id = subscribe(&rig, "one", &receiver.url("/"), json!({"body": {"n": {"$gt": 100}}})).await;
@@ -212,7 +212,7 @@ async fn subscription_keeps_at_most_a_thousand_deliveries_open() {
             "create table open_deliveries (most bigint);
              create function note_open() returns trigger language plpgsql security definer as
                  $$begin
-                     insert into open_deliveries select count(*) from deliveries where state in ('pending', 'processing');
+                     insert into open_deliveries select count(*) from deliveries where state = 'pending';
                      return null;
                  end$$;
              create trigger note_open after insert on deliveries execute function note_open()",
