@@ -102,7 +102,6 @@ fn is_harmless(preset: &Value, mutant: &Mutant) -> Option<&'static str> {
         () if ends("timestamp.-max_future") && *was == preset["timestamp"]["max_age"] => {
             "max_age is the default"
         }
-        () if at.contains("sdk_max_age") => "concerns only renewal, whose tests have the figure",
         () if ends("respond.-status") && *was == 200 => "200 is the default of an answer",
         () if ends("ack.-status") && *was == 200 => "200 is the default of a named provider",
         () if ends("respond.-body") && was == "" => "an empty body is the default of an answer",

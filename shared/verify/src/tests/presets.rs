@@ -24,6 +24,8 @@ struct Answer {
     /// For each alternative, the maximum age and the maximum time in the future, in seconds.
     limits: Vec<Option<(Option<i64>, Option<i64>)>>,
     body_size_limit: Option<u64>,
+    /// From what age in seconds a signature is renewed, if the provider's SDK allows less time than the preset.
+    renew_after: Option<f64>,
     /// Every body contains a unique id or time.
     #[serde(default)]
     unique_bodies: bool,
@@ -153,6 +155,10 @@ pub(super) fn complaints(name: &str, value: &Value) -> Vec<String> {
     }
     if verifier.body_size_limit() != answer.body_size_limit {
         complaints.push(format!("body_size_limit {:?}", verifier.body_size_limit()));
+    }
+    let renew_after = verifier.renewals().into_iter().flatten().next().map(|one| one.after.as_secs_f64());
+    if answer.renew_after.is_some() && renew_after != answer.renew_after {
+        complaints.push(format!("renews after {renew_after:?} s"));
     }
     let repeats = answer.repeats.as_deref().unwrap_or("same_body");
     if verifier.summary().iter().any(|way| way.repeats.word() != repeats) {
