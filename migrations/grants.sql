@@ -4,7 +4,8 @@
 
 grant usage on schema hooks_relay to PREFIX_ingest, PREFIX_subscribe, PREFIX_push_worker, PREFIX_inspector, PREFIX_reports;
 grant select on hooks_relay.schema_versions, hooks_relay.source_heads, hooks_relay.event_days,
-    hooks_relay.sequence_gaps, hooks_relay.sources, hooks_relay.managed_sources, hooks_relay.source_revision
+    hooks_relay.sequence_gaps, hooks_relay.sources, hooks_relay.managed_sources, hooks_relay.source_revision,
+    hooks_relay.erasure_revision, hooks_relay.erased_events
     to PREFIX_ingest, PREFIX_subscribe, PREFIX_push_worker, PREFIX_inspector;
 grant select, insert, update, delete on hooks_relay.service_instances
     to PREFIX_ingest, PREFIX_subscribe, PREFIX_push_worker, PREFIX_inspector;
@@ -53,6 +54,8 @@ grant update (renewable_until) on hooks_relay.captured_secrets to PREFIX_inspect
 grant select, insert on hooks_relay.replay_requests to PREFIX_inspector;
 grant select, update on hooks_relay.replay_head to PREFIX_inspector;
 grant select, insert, update on hooks_relay.tokens to PREFIX_inspector;
+-- No service may update events. This function is the only way to change one.
+grant execute on function hooks_relay.erase_events to PREFIX_inspector;
 
 -- Managed sources. The inspector adds and erases their secrets through functions, and cannot read them.
 grant insert (name, verifier, settings, created_at, deleted_at, retention, paused, expect_every, expected_since,
@@ -95,8 +98,8 @@ grant select, insert on hooks_relay.samples to PREFIX_inspector;
 
 -- Reports: no column that can contain a credential or a payload.
 grant select on hooks_relay.source_heads, hooks_relay.event_days, hooks_relay.samples to PREFIX_reports;
-grant select (source, sequence, received_at, event_id, delivery_id, event_type, provider_timestamp, method, remote_addr)
-    on hooks_relay.events
+grant select (source, sequence, received_at, event_id, delivery_id, event_type, provider_timestamp, method, remote_addr,
+    erased_at) on hooks_relay.events
     to PREFIX_reports;
 grant select (source, at, verdict, status, body_bytes) on hooks_relay.rejected_requests to PREFIX_reports;
 grant select (id, name, source, signing, max_in_flight, rate, ordered, on_failure, created_at, deleted_at) on
@@ -107,7 +110,7 @@ grant select (subscription_id, source, cursor, state, state_reason, state_by, st
     hooks_relay.subscription_cursors
     to PREFIX_reports;
 grant select (id, subscription_id, source, sequence, received_at, state, attempts, next_attempt_at, replayed, failure,
-    created_at, completed_at) on hooks_relay.deliveries
+    created_at, completed_at, erased) on hooks_relay.deliveries
     to PREFIX_reports;
 grant select (delivery_id, number, started_at, duration_ms, outcome, status, late) on hooks_relay.attempts
     to PREFIX_reports;

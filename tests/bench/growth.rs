@@ -17,7 +17,7 @@ const EVENTS_PER_MEASUREMENT: usize = 5_000;
 
 /// Marks all events as indexed, because the inspector would otherwise index them during the measurement.
 const INDEXED: &str = "insert into search_terms (source, slice, last_sequence, terms, format)
-    select source, 0, last_sequence, '', 2 from source_heads on conflict do nothing";
+    select source, 0, last_sequence, '', 3 from source_heads on conflict do nothing";
 /// Records a delivery of every event.
 const DELIVER: &str = "
     insert into deliveries (id, subscription_id, source, sequence, received_at, state, attempts, cycle_attempts,

@@ -23,6 +23,7 @@ mod push_filter;
 mod receiver;
 mod relay;
 mod report;
+mod search;
 mod search_index;
 mod tail_latency;
 mod verify;
@@ -58,6 +59,7 @@ async fn run(options: &Options) {
         Scenario::Outbox => outbox::run(options).await,
         Scenario::Push => push::run(options).await,
         Scenario::PushFilter => push_filter::run(options).await,
+        Scenario::Search => search::run(options).await,
         Scenario::SearchIndex => search_index::run(options).await,
         Scenario::TailLatency => tail_latency::run(options).await,
         Scenario::Verify => verify::run(options),

@@ -19,6 +19,7 @@ pub enum Scenario {
     Outbox,
     Push,
     PushFilter,
+    Search,
     SearchIndex,
     TailLatency,
     Verify,
@@ -35,6 +36,7 @@ impl Scenario {
                 | Self::ManagedSources
                 | Self::Outbox
                 | Self::PushFilter
+                | Self::Search
                 | Self::SearchIndex
                 | Self::Verify
                 | Self::Quick
@@ -100,7 +102,7 @@ impl Options {
         let options = Self::parse();
         let unsupported = match options.scenario {
             scenario if options.beside.is_some() && !scenario.takes_servers() => "--beside",
-            Scenario::PushFilter | Scenario::SearchIndex | Scenario::Quick if options.bodies.is_some() => {
+            Scenario::PushFilter | Scenario::Search | Scenario::Quick if options.bodies.is_some() => {
                 "--bodies"
             }
             scenario if options.against.is_some() && !scenario.takes_builds() => "--against",

@@ -40,11 +40,12 @@ pub struct CommandError {
     exit: Exit,
     /// `None` if there is nothing more to print.
     message: Option<String>,
+    is_erased: bool,
 }
 
 impl CommandError {
     fn new(exit: Exit, message: impl Into<String>) -> Self {
-        Self { exit, message: Some(message.into()) }
+        Self { exit, message: Some(message.into()), is_erased: false }
     }
 
     pub fn failed(message: impl Into<String>) -> Self {
@@ -59,6 +60,11 @@ impl CommandError {
         Self::new(Exit::NotFound, message)
     }
 
+    /// The requested event was erased. For scripts it does not exist.
+    pub fn erased(message: impl Into<String>) -> Self {
+        Self { is_erased: true, ..Self::not_found(message) }
+    }
+
     pub fn rejected(message: impl Into<String>) -> Self {
         Self::new(Exit::Rejected, message)
     }
@@ -69,7 +75,7 @@ impl CommandError {
 
     /// Ends the command without a message, usually because it has already printed its result.
     pub fn silent(exit: Exit) -> Self {
-        Self { exit, message: None }
+        Self { exit, message: None, is_erased: false }
     }
 }
 
@@ -88,6 +94,11 @@ impl ExitExt for anyhow::Error {
 /// True if the error needs no message.
 pub fn is_silent(error: &anyhow::Error) -> bool {
     error.downcast_ref::<CommandError>().is_some_and(|error| error.message.is_none())
+}
+
+/// True if the requested event was erased.
+pub fn is_erased(error: &anyhow::Error) -> bool {
+    error.downcast_ref::<CommandError>().is_some_and(|error| error.is_erased)
 }
 
 #[cfg(test)]

@@ -36,10 +36,16 @@
   opener.addEventListener("click", help);
   main.append(opener, dialog);
 
+  // On the page of an event: the next row beside it, else the neighbour that the server has found.
+  const step = (by) => {
+    const open = document.querySelector("#beside td.first [aria-current]")?.closest("tr");
+    const row = by > 0 ? open?.nextElementSibling : open?.previousElementSibling;
+    const neighbour = document.querySelector(`#item:not([aria-busy]) [data-key=${by > 0 ? "j" : "k"}]`);
+    (row?.offsetParent ? row.querySelector("td.first a") : neighbour)?.click();
+  };
   const move = (by) => {
-    const beside = document.querySelector(by > 0 ? "[data-key=j]" : "[data-key=k]");
-    if (beside || document.querySelector(".neighbours")) {
-      beside?.click();
+    if (document.querySelector(".split")) {
+      step(by);
       return;
     }
     const rows = [...document.querySelectorAll("tbody td.first a, tbody td.lead a")];

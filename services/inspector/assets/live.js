@@ -1,7 +1,7 @@
 // Adds new events to the list as they arrive. Unless the reader is at the top of the newest page, rows do not move:
 // new events are counted, and a button shows them.
 "use strict";
-(() => {
+(function follow() {
   const table = document.querySelector("[data-live]");
   if (!table || !window.EventSource) return;
   const rows = table.tBodies[0];
@@ -36,7 +36,9 @@
     rows.prepend(row);
     while (rows.rows.length > maxRows) rows.lastElementChild.remove();
   };
-  const atTop = () => window.scrollY < 80;
+  // Beside an event, the list scrolls by itself.
+  const scroller = table.closest("#beside-rows") ?? document.documentElement;
+  const atTop = () => scroller.scrollTop < 80;
 
   button.addEventListener("click", () => {
     if (countOnly || missed) {
@@ -45,7 +47,7 @@
     }
     for (const row of held.splice(0)) insert(row);
     updateButton();
-    window.scrollTo({ top: 0 });
+    scroller.scrollTo({ top: 0 });
   });
 
   const received = (message) => {
@@ -64,20 +66,24 @@
   // The status of a new event's deliveries, once it is known and whenever it changes.
   const changed = (message) => {
     const row = parse(JSON.parse(message.data).row);
-    const waiting = row ? held.findIndex((other) => other.id === row.id) : -1;
-    if (waiting >= 0) held[waiting] = row;
+    if (!row) return;
+    const known = held.find((other) => other.id === row.id) ?? document.getElementById(row.id);
     // Only the result changes, so that the row stays selected and keeps the focus.
-    else if (row) document.getElementById(row.id)?.querySelector(".result").replaceWith(row.querySelector(".result"));
+    known?.querySelector(".result").replaceWith(row.querySelector(".result"));
   };
 
   // Begins where the page was made, and again where a stream ended. The browser comes back by itself after a broken
   // connection, not after an error response.
   let after = table.dataset.liveAfter;
   let pause = 1000;
+  let stream;
   const open = () => {
+    stream?.close();
+    // A browser has only six connections to a host without HTTP/2, so lists that nobody sees hold none.
+    if (document.hidden || !table.offsetParent) return;
     const url = new URL(table.dataset.live, window.location.href);
     url.searchParams.set("after", after);
-    const stream = new EventSource(url);
+    stream = new EventSource(url);
     const on = (type, act) => stream.addEventListener(type, (message) => {
       if (message.lastEventId) after = message.lastEventId;
       act(message);
@@ -97,4 +103,15 @@
     on("changed", changed);
   };
   open();
+
+  const following = new AbortController();
+  const { signal } = following;
+  document.addEventListener("visibilitychange", open, { signal });
+  window.addEventListener("resize", () => { if (!stream) open(); }, { signal });
+  document.addEventListener("hooks:replaced", () => {
+    if (table.isConnected) return;
+    following.abort();
+    stream?.close();
+    follow();
+  }, { signal });
 })();

@@ -121,10 +121,14 @@
   const inUse = (part) => part.contains(document.activeElement) || part.querySelector("details[open]")
     || (!window.getSelection().isCollapsed && window.getSelection().containsNode(part, true));
   const refresh = async () => {
+    const path = window.location.pathname;
     const address = document.getElementById("fresh-from")?.href ?? window.location.href;
     const response = await fetch(address, { headers: { "X-Hooks-Refresh": "1" } });
     if (response.redirected) return false;
     const page = new DOMParser().parseFromString(response.ok ? await response.text() : "", "text/html");
+    // Another event may have been opened meanwhile.
+    if (path !== window.location.pathname) return true;
+    document.dispatchEvent(new CustomEvent("hooks:refreshed", { detail: page }));
     for (const part of document.querySelectorAll("[data-fresh]")) {
       const next = page.getElementById(part.id);
       if (!next || inUse(part)) continue;
@@ -134,15 +138,21 @@
     }
     return true;
   };
+  let timer;
   const keepFresh = () => {
+    window.clearTimeout(timer);
     const parts = [...document.querySelectorAll("[data-fresh]")];
     if (parts.length === 0) return;
-    window.setTimeout(async () => {
+    timer = window.setTimeout(async () => {
       const signedIn = document.hidden || parts.every(inUse) || await refresh().catch(() => true);
       if (signedIn) keepFresh();
     }, 1000 * Math.min(...parts.map((part) => Number(part.dataset.fresh))));
   };
   keepFresh();
+  document.addEventListener("hooks:replaced", ({ target }) => {
+    prepare(target);
+    keepFresh();
+  });
 
   // A search that has found nothing so far continues by itself.
   const searchOn = document.getElementById('search-on');

@@ -122,7 +122,7 @@ pub async fn build(
     });
     let hints = listen_target.map(|target| db::listen(target, "hooks-inspector listen").0);
     skeleton.tasks.extend([
-        tokio::spawn(indexer::run(target, live.hints(), stopping.clone())),
+        tokio::spawn(indexer::run(state.clone(), target, live.hints(), stopping.clone())),
         tokio::spawn(sampler::run(state.clone(), stopping.clone())),
         tokio::spawn(live.run(state.pool.clone(), state.live_sources.clone(), hints, stopping.clone())),
     ]);

@@ -7,8 +7,10 @@
 pub mod accounts;
 pub mod app;
 pub mod audit;
+pub mod erasure;
 pub mod event_log;
 pub mod events;
+pub mod help;
 pub mod http;
 pub mod overview;
 pub mod push;
@@ -24,6 +26,7 @@ pub fn statements() -> Vec<Sql> {
     let features = [
         accounts::store::statements(),
         audit::store::statements(),
+        erasure::store::STATEMENTS.to_vec(),
         event_log::store::statements(),
         events::store::statements(),
         push::store::statements(),

@@ -17,6 +17,7 @@ pub fn table() -> &'static [Route] {
             overview(),
             events_api(),
             events_pages(),
+            erasure(),
             push_api(),
             push_pages(),
             sources_api(),
@@ -46,10 +47,12 @@ fn events_api() -> Vec<Route> {
     vec![
         route!(Get "/api/events" Reader api::list)
             .about("listEvents", "List and search events, newest first"),
+        route!(Get "/api/events/completions" Reader api::completions)
+            .about("completeSearch", "Suggest event types and fields for a search, from recent events"),
         route!(Get "/api/events/live" Reader api::live::live)
             .about(
                 "streamEvents",
-                "Stream matching events: `received`, `changed` (push status) and `missed` messages",
+                "Stream matching events: `received`, `changed` (push status, erasure) and `missed` messages",
             )
             .media(&["text/event-stream"]),
         route!(Get "/api/events/{source}/{sequence}" Reader api::show).about("getEvent", "Show an event"),
@@ -66,6 +69,7 @@ fn events_pages() -> Vec<Route> {
     vec![
         route!(Get "/events" Reader pages::list::list),
         route!(Get "/events/live" Reader pages::list::live).media(&["text/event-stream"]),
+        route!(Get "/events/export" Reader pages::export::download).media(&[hooks_core::export::MEDIA_TYPE]),
         route!(Get "/events/replay" Reader pages::replay::plan),
         route!(Post "/events/replay" Reader pages::replay::many),
         route!(Get "/events/compare" Reader pages::compare::pick),
@@ -73,6 +77,20 @@ fn events_pages() -> Vec<Route> {
         route!(Get "/events/{source}/{sequence}/body" Reader pages::detail::raw),
         route!(Get "/events/{source}/{sequence}/compare" Reader pages::compare::show),
         route!(Post "/events/{source}/{sequence}/replay" Reader pages::replay::single),
+    ]
+}
+
+fn erasure() -> Vec<Route> {
+    use crate::erasure::{api, pages};
+    vec![
+        route!(Post "/api/erasures/plan" Admin api::plan)
+            .large_body()
+            .about("planErasure", "Find events to erase; changes nothing"),
+        route!(Post "/api/erasures" Admin api::erase)
+            .large_body()
+            .about("eraseEvents", "Erase the content of events and cancel their deliveries, for good"),
+        route!(Get "/events/{source}/{sequence}/erase" Admin pages::confirm),
+        route!(Post "/events/{source}/{sequence}/erase" Admin pages::erase),
     ]
 }
 
@@ -322,6 +340,8 @@ fn service() -> Vec<Route> {
             .about("getOpenapi", "Get this API description")
             .media(&["application/json"]),
         route!(Get "/assets/{file}" Public ui::assets::file),
+        route!(Get "/help" Reader crate::help::index),
+        route!(Get "/help/{folder}/{name}" Reader crate::help::show),
     ]
 }
 

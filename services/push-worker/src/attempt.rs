@@ -1,6 +1,7 @@
 //! Runs one attempt: checks the delivery, resolves the address, and sends the request. No transaction is open (L7).
 
 use crate::backoff;
+use crate::clearance::Clearance;
 use crate::config::WorkerConfig;
 use crate::connect::SendError;
 use crate::context::Context;
@@ -14,7 +15,7 @@ use crate::script::{self, NoRequest, Scripted};
 use crate::script_queue::Reservation;
 use crate::sender::Response;
 use crate::span;
-use crate::store::{self, Row};
+use crate::store::{self, LargeBody, Row};
 use crate::window::Sample;
 use futures_util::FutureExt;
 use hooks_api::{ErrorKind, Outcome, SignatureRenewal};
@@ -59,6 +60,8 @@ enum Halt {
     GiveBack,
     /// The event no longer exists.
     Expired,
+    /// The event was erased.
+    Erased,
     /// The script has cancelled the delivery.
     Cancelled,
     /// The request cannot be built, or the destination cannot be used.
@@ -131,6 +134,7 @@ pub async fn deliver(context: &Context, mut job: Job) -> Report {
         Ok(Err(Halt::Ended(ended))) => ended,
         Ok(Err(Halt::GiveBack)) => return Report::Unsent(job.claim, job.slot),
         Ok(Err(Halt::Expired)) => return Report::Expired(job.claim, job.slot),
+        Ok(Err(Halt::Erased)) => return Report::Erased(job.claim, job.slot),
         Ok(Err(Halt::Cancelled)) => return Report::Cancelled(job.claim, job.slot),
         Err(_) => Ended::without_response(Outcome::Unsendable, "an internal error interrupted the request"),
     };
@@ -206,7 +210,7 @@ async fn attempt(context: &Context, job: &Job, reservation: Option<Reservation>)
             .map_err(Halt::Ended)?;
         Ok::<_, Halt>((composed, destination, signature))
     };
-    let (composed, destination, signature) = tokio::select! {
+    let (mut composed, destination, signature) = tokio::select! {
         biased;
         ready = composing => ready?,
         // Nothing has been sent yet.
@@ -215,7 +219,8 @@ async fn attempt(context: &Context, job: &Job, reservation: Option<Reservation>)
     if context.shutdown.is_cancelled() {
         return Err(Halt::GiveBack);
     }
-    Ok(Ended { signature, ..send(context, composed, destination).await })
+    composed.outgoing.clearance = Some(Clearance::new(&context.pool, job));
+    Ok(Ended { signature, ..send(context, composed, destination).await.ok_or(Halt::GiveBack)? })
 }
 
 /// Renews the provider's signature of the stored event. A script's output is never signed: it gets a copy of that signature,
@@ -290,20 +295,22 @@ pub async fn compose<'a>(
     Ok(Composed { outgoing, shape, config: &definition.config, token })
 }
 
-/// Sends the request and interprets the response.
-pub async fn send(context: &Context, composed: Composed<'_>, destination: Destination) -> Ended {
+/// Sends the request and interprets the response. Returns None if its clearance no longer holds.
+pub async fn send(context: &Context, composed: Composed<'_>, destination: Destination) -> Option<Ended> {
     let (Composed { outgoing, shape, config, token }, Destination { addresses, deadline, .. }) =
         (composed, destination);
     let response = match config.sender.send(outgoing, addresses, deadline, &context.cut).await {
         Ok(response) => response,
-        Err(SendError::Timeout(error)) => return Ended::without_response(Outcome::Timeout, error),
-        Err(SendError::Network { kind, message }) => return Ended::network_error(kind, message),
-        Err(SendError::Unsendable(error)) => return Ended::unsendable(error.message),
+        Err(SendError::Timeout(error)) => return Some(Ended::without_response(Outcome::Timeout, error)),
+        Err(SendError::Network { kind, message }) => return Some(Ended::network_error(kind, message)),
+        Err(SendError::Unsendable(error)) => return Some(Ended::unsendable(error.message)),
+        Err(SendError::Withheld) => return None,
     };
     if let (401, Some(token)) = (response.status, &token) {
         shape.credentials.token_was_rejected(token);
     }
-    responded(context, &response, shape.credentials.masked(&response.body, RESPONSE_LIMIT, token.as_deref()))
+    let body = shape.credentials.masked(&response.body, RESPONSE_LIMIT, token.as_deref());
+    Some(responded(context, &response, body))
 }
 
 /// `body` is the part of the response that may be stored.
@@ -328,14 +335,20 @@ fn responded(context: &Context, response: &Response, body: Vec<u8>) -> Ended {
 
 /// Returns the event with its body. Loads large bodies only now, when there is enough memory.
 async fn whole_event(context: &Context, job: &Job) -> Result<Event, Halt> {
+    if job.fetched.is_erased {
+        return Err(Halt::Erased);
+    }
     let mut event = job.fetched.event.clone();
     let Some(size) = job.fetched.missing else { return Ok(event) };
     let kib = (size.unsigned_abs() as usize / 1024 + 1).min(crate::context::BODIES_KIB) as u32;
     // The body owns the permit, so the memory stays reserved until the attempt ends.
     let capacity = context.large_bodies.clone().acquire_many_owned(kib).await.map_err(|_| Halt::GiveBack)?;
     let connection = context.pool.get().await.map_err(|_| Halt::GiveBack)?;
-    let body =
+    let LargeBody { body, is_erased } =
         store::fetch_body(&connection, &job.claim).await.map_err(|_| Halt::GiveBack)?.ok_or(Halt::Expired)?;
+    if is_erased {
+        return Err(Halt::Erased);
+    }
     event.body = bytes::Bytes::from_owner(Held { body, _permit: capacity });
     Ok(event)
 }

@@ -80,6 +80,9 @@ pub enum SendError {
     /// The request could not be built.
     #[error("{}", .0.message)]
     Unsendable(FieldError),
+    /// The request was not written, because its clearance no longer holds.
+    #[error("the event may have been erased")]
+    Withheld,
 }
 
 impl SendError {

@@ -40,15 +40,18 @@ pub enum Report {
     Expired(Claimed, Slot),
     /// The script has cancelled the delivery.
     Cancelled(Claimed, Slot),
+    /// The event was erased, so the delivery is cancelled.
+    Erased(Claimed, Slot),
 }
 
 impl Report {
     pub fn subscription(&self) -> &str {
         match self {
             Self::Finished(finished) => &finished.claim.subscription,
-            Self::Unsent(claim, _) | Self::Expired(claim, _) | Self::Cancelled(claim, _) => {
-                &claim.subscription
-            }
+            Self::Unsent(claim, _)
+            | Self::Expired(claim, _)
+            | Self::Cancelled(claim, _)
+            | Self::Erased(claim, _) => &claim.subscription,
         }
     }
 }

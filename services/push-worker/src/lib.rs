@@ -6,6 +6,7 @@ pub mod app;
 pub mod attempt;
 pub mod backoff;
 pub mod claim;
+pub mod clearance;
 pub mod config;
 mod connect;
 pub mod context;

@@ -1,6 +1,7 @@
 //! Builds the request to the receiver, in two steps. [`draft`] takes the stored body and headers, without those of the
 //! original connection. [`finish`] adds credentials, signatures and the relay's own headers. A script runs in between.
 
+use crate::clearance::Clearance;
 use crate::connect::TlsClient;
 use crate::credentials::{Credentials, Token};
 use crate::signing::{self, Signing};
@@ -63,6 +64,9 @@ pub struct Outgoing {
     pub request: Request,
     /// None uses the machine's authorities and no client certificate.
     pub tls: Option<TlsClient>,
+    /// The sender checks it when it has a connection. None if the request contains no stored event.
+    #[debug(skip)]
+    pub clearance: Option<Clearance>,
 }
 
 /// Applies the stored headers and `preserve_path`. Fails if the event's path could lead outside `url`.
@@ -106,7 +110,7 @@ pub fn finish(
         signing::hooks_signature(&shape.secrets, now.unix_timestamp(), &event.event_id, &request.body);
     request.set("X-Hooks-Signature", &value);
     request.check().map_err(|error| error.to_string())?;
-    Ok(Outgoing { url, request, tls: shape.credentials.tls.clone() })
+    Ok(Outgoing { url, request, tls: shape.credentials.tls.clone(), clearance: None })
 }
 
 fn set_own(request: &mut Request, event: &Event, label: Label<'_>) {

@@ -50,7 +50,8 @@ struct Recorder {
 impl Recorder {
     async fn write(&mut self, reports: Vec<Report>) {
         let (mut finished, mut unsent, mut expired) = (Vec::new(), Vec::new(), Vec::new());
-        let (mut cancelled, mut slots) = (Vec::new(), Vec::with_capacity(reports.len()));
+        let (mut cancelled, mut erased) = (Vec::new(), Vec::new());
+        let mut slots = Vec::with_capacity(reports.len());
         let subscriptions: HashSet<&str> = reports.iter().map(Report::subscription).collect();
         let subscriptions: Vec<String> = subscriptions.into_iter().map(str::to_owned).collect();
         for report in reports {
@@ -68,6 +69,10 @@ impl Recorder {
                     cancelled.push(claim);
                     slots.push(slot);
                 }
+                Report::Erased(claim, slot) => {
+                    erased.push(claim);
+                    slots.push(slot);
+                }
             }
         }
         let follow_ups = match finished.is_empty() {
@@ -82,6 +87,9 @@ impl Recorder {
         }
         if !cancelled.is_empty() {
             self.cancel(&cancelled).await;
+        }
+        if !erased.is_empty() {
+            self.cancel_erased(&erased).await;
         }
         for follow_up in follow_ups {
             let _ = self.follow_ups.send(follow_up).await;
@@ -180,6 +188,17 @@ impl Recorder {
         }
     }
 
+    async fn cancel_erased(&mut self, claims: &[Claimed]) {
+        let (ids, tokens) = keys(claims);
+        loop {
+            let connection = self.connection().await;
+            match store::cancel_erased(&connection, &ids, &tokens).await {
+                Ok(()) => return,
+                Err(error) => self.failed("cannot cancel the deliveries of erased events", error).await,
+            }
+        }
+    }
+
     async fn fail(&mut self, claims: &[Claimed]) {
         let held = loop {
             let connection = self.connection().await;
@@ -208,6 +227,7 @@ impl Recorder {
                 log::warn!(delivery; "a result was not recorded, because its delivery no longer exists or this worker is too old for the database");
                 None
             }
+            Some(recorded) if recorded.is_erased => None,
             // Nothing was sent, and another worker has taken over.
             Some(recorded) if !recorded.owner && recorded.number == 0 => None,
             Some(recorded) if !recorded.owner => {

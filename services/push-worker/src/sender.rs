@@ -79,6 +79,13 @@ impl HttpSender {
                 connected = self.connector.connect(&route) => connected?,
             },
         };
+        if let Some(clearance) = &outgoing.clearance {
+            tokio::select! {
+                biased;
+                holds = clearance.holds() => if !holds { return Err(SendError::Withheld) },
+                _ = ended(deadline, cut) => return Err(SendError::Withheld),
+            }
+        }
         self.connector.adapt(&mut outgoing, &route);
         let head = outgoing.request.head(&route.authority);
         let began = Instant::now();

@@ -1,6 +1,7 @@
 //! Sends the tests that operators request. A test is a single request. It changes nothing but its own row.
 
 use crate::attempt::{self, Ended};
+use crate::connect::SendError;
 use crate::context::Context;
 use crate::definition::Definition;
 use crate::outgoing::Label;
@@ -72,7 +73,9 @@ async fn try_send(context: &Context, test: &Test) -> Result<(), StoreError> {
         let destination = attempt::resolve(context, &definition).await?;
         let composed =
             attempt::compose(context, &definition, &destination, &event, scripted, Label::Test).await?;
-        Ok::<_, Ended>(attempt::send(context, composed, destination).await)
+        attempt::send(context, composed, destination)
+            .await
+            .ok_or_else(|| Ended::unsendable(SendError::Withheld.to_string()))
     };
     let (Ok(ended) | Err(ended)) = exchange.await;
     let duration = began.elapsed();

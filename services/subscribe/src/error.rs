@@ -30,6 +30,8 @@ pub enum RequestError {
     InvalidFilter(#[from] hooks_filter::FilterErrors),
     #[error("unknown event")]
     UnknownEvent,
+    #[error("the event was erased")]
+    ErasedEvent,
     #[error("not found")]
     NotFound,
     #[error("method not allowed")]
@@ -49,6 +51,7 @@ impl ResponseError for RequestError {
             | RequestError::UnknownAmong(_)
             | RequestError::UnknownEvent
             | RequestError::NotFound => StatusCode::NOT_FOUND,
+            RequestError::ErasedEvent => StatusCode::GONE,
             RequestError::Unauthorized => StatusCode::UNAUTHORIZED,
             RequestError::Forbidden | RequestError::LacksScope(_) => StatusCode::FORBIDDEN,
             RequestError::InvalidCursor(_)

@@ -96,7 +96,7 @@ enum Read {
     Entry(Arc<Entry>),
     /// No event after the cursor, up to and including this sequence.
     NothingUpTo(i64),
-    /// The ring is being loaded, or the source is paused.
+    /// The ring is being loaded, the source is paused, or the check for erasures is overdue.
     NotReady,
     /// A large event has been checked against the filter: look at it again.
     Checked,
@@ -178,6 +178,8 @@ impl Listener {
                 () = sleep_until(due) => return self.send_due(),
             };
             match read {
+                // A message never waits in the outbox, where an erasure would not reach it.
+                Read::Entry(_) if !self.outbox.is_empty() => {}
                 Read::Entry(entry) => {
                     let stale = window.and_then(|window| {
                         Some((window.stale_by_age(entry.provider_timestamp)?, window.skew()))
@@ -252,14 +254,22 @@ impl Listener {
                 self.reading = None;
                 self.take_page(page.ok());
             }
+            if !self.hub.may_send() {
+                return Read::NotReady;
+            }
             if self.resets != self.feed.resets() {
                 (self.resets, self.page, self.page_end) = (self.feed.resets(), VecDeque::new(), self.cursor);
             }
             while self.page.front().is_some_and(|entry| entry.sequence <= self.cursor) {
                 self.page.pop_front();
             }
-            if let Some(entry) = self.page.front() {
-                return Read::Entry(Arc::clone(entry));
+            match self.page.front() {
+                Some(entry) if entry.is_erased => {
+                    self.set_cursor(entry.sequence);
+                    continue;
+                }
+                Some(entry) => return Read::Entry(Arc::clone(entry)),
+                None => {}
             }
             if self.page_end > self.cursor {
                 self.set_cursor(self.page_end);
@@ -272,6 +282,10 @@ impl Listener {
                 // Sequences are missing right after the client's cursor. Only the log shows whether retention removed
                 // them.
                 found if self.resumes && found.skips_from(self.cursor) => {}
+                Found::Next(entry) if entry.is_erased => {
+                    self.set_cursor(entry.sequence);
+                    continue;
+                }
                 Found::Next(entry) => return Read::Entry(entry),
                 Found::NothingUpTo(tail) => return Read::NothingUpTo(tail),
                 Found::BeforeRing => {}
@@ -327,7 +341,7 @@ impl Listener {
     }
 
     fn take_replay(&mut self) -> Option<Bytes> {
-        loop {
+        while self.hub.may_send() {
             let (number, entry) = self.feed.replay_from(self.next_replay)?;
             let is_selected = self.selects(&entry, true)?;
             self.feed.metrics.replays_missed.inc_by(number - self.next_replay);
@@ -336,6 +350,7 @@ impl Listener {
                 return Some(self.send(&entry));
             }
         }
+        None
     }
 
     /// Moves the cursor past the next event and returns its message. None if the filter leaves it out, or if it is

@@ -91,6 +91,8 @@ text_enum! {
         TooManySecrets = "too_many_secrets",
         /// 409: there are 1,000 managed sources.
         TooManySources = "too_many_sources",
+        /// 410: the content of the event was erased.
+        EventErased = "event_erased",
         /// 410: nobody approved the polled pairing in time.
         Expired = "expired",
         /// 410: the token of the pairing was fetched before.

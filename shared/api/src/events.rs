@@ -15,8 +15,8 @@ use utoipa::{IntoParams, PartialSchema, ToSchema};
 pub struct EventQuery {
     /// Only events of this source.
     pub source: Option<String>,
-    /// Search conditions, such as `body.data.id=evt-1 and headers.x-github-event=push`. A single word is an id or a
-    /// type.
+    /// Search conditions, such as `body.data.id=evt-1 and headers.x-github-event=push`. A bare value, such as
+    /// `cus_123`, matches in any field.
     pub q: Option<String>,
     /// Only events of this type.
     #[serde(rename = "type")]
@@ -42,14 +42,50 @@ pub struct EventQuery {
     pub cursor: Option<String>,
 }
 
+/// The parameters of `GET /api/events/completions`.
+#[derive(Debug, Clone, Default, Serialize, Deserialize, IntoParams)]
+#[serde(default)]
+pub struct CompletionQuery {
+    /// Only from events of this source. Default: all sources except `hooks.system`.
+    pub source: Option<String>,
+    /// What was typed of the current word. A completion contains it anywhere, in any case.
+    pub prefix: Option<String>,
+}
+
+/// Suggestions for a word of a search.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct Completions {
+    /// At most 20: types before fields, and shorter ones first.
+    pub items: Vec<Completion>,
+}
+
+/// A suggestion for a word of a search.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct Completion {
+    /// Replaces the word, such as `type=push` or `body.data.id`.
+    pub text: String,
+    /// Whether the text is complete, or still needs an operator.
+    pub kind: CompletionKind,
+}
+
+text_enum! {
+    /// What a completion suggests.
+    CompletionKind {
+        /// A condition on the event type.
+        Type = "type",
+        /// The path of a field, without an operator.
+        Field = "field",
+    }
+}
+
 /// The parameters of `GET /api/events/live`.
 #[derive(Debug, Clone, Default, Serialize, Deserialize, IntoParams)]
 #[serde(default)]
 pub struct LiveEventQuery {
     /// Only events of this source.
     pub source: Option<String>,
-    /// Search conditions, such as `body.data.id=evt-1 and headers.x-github-event=push`. A single word is an id or a
-    /// type.
+    /// Search conditions, such as `body.data.id=evt-1 and headers.x-github-event=push`. A bare value, such as
+    /// `cus_123`, matches in any field.
     pub q: Option<String>,
     /// Only events of this type.
     #[serde(rename = "type")]
@@ -100,6 +136,8 @@ pub struct EventSummary {
     /// IP address of the sender.
     pub remote_addr: Option<String>,
     pub body_bytes: i64,
+    /// When the event was erased, or null. An erased event has an empty path, and no headers, body or sender.
+    pub erased_at: Option<Timestamp>,
     pub push: PushState,
 }
 
@@ -168,6 +206,8 @@ pub struct EventDetail {
     pub body_url: String,
     pub body_bytes: i64,
     pub body_sha256: String,
+    /// When the event was erased, or null. An erased event has an empty path, and no headers, body or sender.
+    pub erased_at: Option<Timestamp>,
     pub deliveries: Vec<Delivery>,
     /// Number of connected listeners of the source that are past this event.
     pub listeners_past: i64,

@@ -13,6 +13,7 @@
 pub mod accounts;
 pub mod audit;
 pub mod duration;
+pub mod erasure;
 mod error;
 mod error_response;
 pub mod events;

@@ -11,7 +11,7 @@ use uuid::Uuid;
 #[derive(Debug, Clone, Default, Serialize, Deserialize, IntoParams)]
 #[serde(default)]
 pub struct OverviewQuery {
-    /// Period of the time series. Default: `hour`.
+    /// Period of the time series, which have at most about 180 values each. Default: `hour`.
     #[param(inline)]
     pub span: Option<Period>,
 }
@@ -23,6 +23,8 @@ text_enum! {
         Hour = "hour",
         /// The last 24 hours.
         Day = "day",
+        /// The last 7 days.
+        Week = "week",
     }
 }
 
@@ -34,7 +36,7 @@ pub struct Overview {
     pub sources: i64,
     /// Number of connected listeners.
     pub listeners: i64,
-    /// Events per minute in the newest sample.
+    /// The newest value of `ingest_rate`.
     pub events_per_minute: Option<f64>,
     /// Pending deliveries of all push subscriptions, including events without a delivery yet. Only for administrators.
     pub pending: Option<i64>,

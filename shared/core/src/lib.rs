@@ -14,6 +14,7 @@ pub mod duplicates;
 pub mod encrypted_settings;
 pub mod event;
 pub mod event_days;
+pub mod export;
 pub mod ids;
 pub mod invite;
 pub mod logging;

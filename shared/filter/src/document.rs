@@ -65,6 +65,21 @@ impl Document {
         body.walk(&mut String::new(), depth, visit, &mut is_complete) && is_complete
     }
 
+    /// Visits the values that a bare value in a search can match: the types, the values of headers and query
+    /// parameters, and the text of every string, number, `true`, `false` and `null` of the body, at any depth. Leaves
+    /// out everything inside a field of the body whose name `is_credential` accepts; the body itself has the empty
+    /// name. Stops when `visit` returns false.
+    pub fn each_bare_value(&self, is_credential: &dyn Fn(&str) -> bool, visit: &mut dyn FnMut(&str) -> bool) {
+        let mut visit_all = |name: &str, skips: &dyn Fn(&str) -> bool| match self.root().member(name) {
+            Some(Value::Json(node)) => node.each_scalar(skips, visit),
+            _ => true,
+        };
+        let goes_on = ["type", "headers", "query"].into_iter().all(|name| visit_all(name, &|_| false));
+        if goes_on && !is_credential("") {
+            visit_all("body", is_credential);
+        }
+    }
+
     /// Why filters cannot see the body, if one has needed it. Such an event has no `body`.
     pub fn unreadable(&self) -> Option<Unreadable> {
         let Inner::Event(root) = &self.0 else { return None };

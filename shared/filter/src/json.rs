@@ -205,6 +205,24 @@ impl<'a> Node<'a> {
             })
     }
 
+    /// Visits the text of every string, number, `true`, `false` and `null` in this value, at any depth. Leaves out the
+    /// members whose name `skips` accepts. Stops, and returns false, when `visit` returns false.
+    pub fn each_scalar(self, skips: &dyn Fn(&str) -> bool, visit: &mut dyn FnMut(&str) -> bool) -> bool {
+        let (mut at, end) = (self.at, self.after());
+        while at < end {
+            let node = Node { at, ..self };
+            at += 1;
+            let Some(text) = node.text() else { continue };
+            let is_name = self.json.text[node.entry().end as usize..].trim_ascii_start().starts_with(b":");
+            if is_name && skips(&text) {
+                at = Node { at, ..self }.after();
+            } else if !is_name && !visit(&text) {
+                return false;
+            }
+        }
+        true
+    }
+
     /// This value and, if it is an array, all values inside it and in arrays directly inside it.
     pub fn with_elements(self) -> impl Iterator<Item = Node<'a>> {
         let (mut at, end) = (self.at, self.after());

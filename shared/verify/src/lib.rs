@@ -20,6 +20,7 @@ mod request;
 mod schemes;
 mod setup;
 mod signer;
+mod summary;
 mod verdict;
 mod verifier;
 
@@ -29,7 +30,7 @@ pub use error::{CertificateError, RecordError, SettingsError, SignError};
 pub use keys::certificate::Certificate;
 pub use keys::store::{Fetch, FetchError, FetchRequest, Fetched, KeyRequest, KeyStore, PlaidAccount};
 pub use mask::credentials::{credentials, is_sensitive_header, is_sensitive_parameter};
-pub use mask::locations::{Locations, is_proxy_header};
+pub use mask::locations::{CredentialFields, Locations, is_proxy_header};
 pub use message::{Message, Signed};
 pub use presets::{Preset, preset, presets, unknown_preset};
 pub use renewal::{NotRenewable, Renewable, Renewed, Renewer};
@@ -38,6 +39,7 @@ pub use request::recorded::{OwnedRequest, Recorded};
 pub use secrecy::{ExposeSecret, SecretString as Secret};
 pub use setup::{ExtraKey, SecretOrigin, SecretSetup, Setup, mistaken_secrets};
 pub use signer::{Signer, can_sign, carries_several};
+pub use summary::SummaryFields;
 pub use verdict::{
     ChallengeResponse, Dedupe, DuplicatePolicy, Reason, Rejection, Summary, Verdict, Verified,
 };

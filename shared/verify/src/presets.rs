@@ -1,6 +1,6 @@
 //! The schemes of known providers. `presets.json` has one entry per provider, in the same format as the configuration.
 
-use crate::Setup;
+use crate::{Setup, SummaryFields};
 use serde::Deserialize;
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -14,6 +14,7 @@ struct Entry {
     duplicates_reference: Option<String>,
     verify: Option<Value>,
     setup: Option<Setup>,
+    summary: Option<SummaryFields>,
 }
 
 static ENTRIES: LazyLock<BTreeMap<String, Entry>> = LazyLock::new(|| {
@@ -38,6 +39,8 @@ pub struct Preset {
     pub verifier: &'static Value,
     /// How to connect the provider. Only the most used providers have it.
     pub setup: Option<&'static Setup>,
+    /// The fields that say what an event is about.
+    pub summary: Option<&'static SummaryFields>,
 }
 
 /// Every preset, by name.
@@ -61,6 +64,7 @@ pub fn preset(name: &str) -> Option<Preset> {
         duplicates_reference: entry.duplicates_reference.as_deref(),
         verifier: target.verify.as_ref()?,
         setup: if is_synonym { target.setup.as_ref() } else { entry.setup.as_ref() },
+        summary: entry.summary.as_ref().or(target.summary.as_ref()),
     })
 }
 

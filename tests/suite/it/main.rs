@@ -3,6 +3,9 @@
 mod bytes;
 mod connections;
 mod edges;
+mod erased;
+mod erasure;
+mod erasure_scenario;
 mod failover;
 mod full_relay;
 mod kit_cluster;

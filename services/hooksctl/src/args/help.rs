@@ -10,7 +10,7 @@ Start        dev         Run the relay on this machine
              receive     Print requests and respond to them
              tail        Print events as they arrive
              publish     Publish an event of your own
-Look         events      List and show events
+Look         events      Find, show, export and erase events
              replay      Send stored events again
              deliveries  See what was delivered, retry what was not
              signature   Find out why a request was rejected

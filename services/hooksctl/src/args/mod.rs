@@ -9,6 +9,7 @@ pub mod lifetime;
 pub mod ranges;
 #[cfg(test)]
 mod reference;
+pub mod search;
 mod sending;
 mod sign_with;
 pub mod timestamp;

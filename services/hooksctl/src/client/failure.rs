@@ -151,7 +151,7 @@ impl Rejection {
 
     /// The error for the user. `about` is what was requested, such as "source `demo`".
     pub fn explain(self, endpoint: &Endpoint, about: &str) -> anyhow::Error {
-        let Self { status, message, location, .. } = self;
+        let Self { status, code, message, location } = self;
         let server = format!("the {} service at {}", endpoint.service.name(), endpoint.location());
         let error = match status {
             StatusCode::UNAUTHORIZED => {
@@ -165,6 +165,10 @@ impl Rejection {
             }
             StatusCode::BAD_REQUEST => {
                 CommandError::usage(format!("{server} rejects the request (400): {message}"))
+            }
+            StatusCode::GONE if code == Some(ErrorCode::EventErased) => CommandError::erased(message),
+            StatusCode::GONE if matches!(endpoint.service, ServiceKind::Subscribe) => {
+                CommandError::erased(format!("{about} was erased"))
             }
             StatusCode::CONFLICT | StatusCode::GONE | StatusCode::UNPROCESSABLE_ENTITY => {
                 CommandError::rejected(message)

@@ -15,7 +15,7 @@ use url::Url;
 /// Time limit for a JSON response. It is longer than the inspector's own limit.
 pub(super) const JSON_TIMEOUT: Duration = Duration::from_secs(40);
 /// Time limit for the body of an event, which can have 32 MiB.
-const DOWNLOAD_TIMEOUT: Duration = Duration::from_secs(300);
+pub(super) const DOWNLOAD_TIMEOUT: Duration = Duration::from_secs(300);
 
 /// In all methods, `about` names the requested object for error messages, such as "source `demo`".
 impl Endpoint {

@@ -1,8 +1,9 @@
 //! Requests stored events of any age from the subscribe service.
 
+use super::request::DOWNLOAD_TIMEOUT;
 use super::stream::{Message, MessageBody};
 use super::{Endpoint, Pages};
-use crate::error::{CommandError, Exit, ExitExt as _};
+use crate::error::{CommandError, Exit, ExitExt as _, is_erased};
 use anyhow::Result;
 use bytes::Bytes;
 use futures_util::future::ready;
@@ -10,7 +11,10 @@ use futures_util::{Stream, StreamExt as _, TryStreamExt as _, stream};
 use hooks_api::subscribe::{
     CountQuery, EventCount, EventDetail, EventQuery, EventSummary, Order, SourceList,
 };
+use hooks_core::export::reopen;
 use hooks_filter::Filter;
+use reqwest::Method;
+use reqwest::header::LINK;
 use serde_json::value::RawValue;
 use std::ops::RangeInclusive;
 
@@ -20,6 +24,14 @@ const MAX_PAGE_EVENTS: i64 = 100;
 const PREFETCHED_EVENTS: usize = 8;
 /// A restore or a failover skips at least this many sequence numbers (`raise_heads` in the schema).
 const MIN_GAP: i64 = 1_000_000;
+
+/// A part of an export.
+#[derive(Debug)]
+pub struct ExportPage {
+    /// Lines, of which the last is open. None if no event of this page matches.
+    pub open_lines: Option<Bytes>,
+    pub next: Option<EventQuery>,
+}
 
 impl Endpoint {
     /// How many events of a source follow `after`. Queries the service only if a gap can lie before `newest`.
@@ -63,7 +75,8 @@ impl Endpoint {
         Ok(first.zip(last).map(|(first, last)| first..=last))
     }
 
-    async fn first(&self, source: &str, query: EventQuery) -> Result<Option<i64>> {
+    /// The sequence of the first event in the list that the query describes.
+    pub async fn first(&self, source: &str, query: EventQuery) -> Result<Option<i64>> {
         let (events, _) = self.event_pages(source, &EventQuery { limit: Some(1), ..query })?.take(1).await?;
         Ok(events.first().map(|event| event.sequence))
     }
@@ -92,6 +105,24 @@ impl Endpoint {
         fetches.buffered(PREFETCHED_EVENTS).try_filter_map(|event| ready(Ok(event)))
     }
 
+    pub async fn export_page(&self, source: &str, query: &EventQuery) -> Result<ExportPage> {
+        let url = self.query_url(&["subscribe", source, "export"], query)?;
+        let request = self.request(Method::GET, url)?.timeout(DOWNLOAD_TIMEOUT);
+        let response = self.send(request, &format!("source `{source}`")).await?;
+        let unexpected = || self.unexpected_response("it is not a page of an export");
+        // A proxy may add links of its own.
+        let mut links = response.headers().get_all(LINK).iter().filter_map(|link| link.to_str().ok());
+        let next = links.find_map(|link| link.split_once("/export?")?.1.split_once('>'));
+        let next =
+            next.map(|(query, _)| serde_html_form::from_str(query)).transpose().map_err(|_| unexpected())?;
+        let lines = self.bytes(response).await?;
+        if lines.is_empty() {
+            return Ok(ExportPage { open_lines: None, next });
+        }
+        let open = reopen(&lines).ok_or_else(unexpected)?;
+        Ok(ExportPage { open_lines: Some(lines.slice_ref(open)), next })
+    }
+
     /// An event as the stream has it, and with its deliveries and duplicates.
     pub async fn event(&self, source: &str, sequence: i64) -> Result<(Message, EventDetail)> {
         let about = format!("event {source}/{sequence}");
@@ -100,6 +131,15 @@ impl Endpoint {
         let unreadable = |error: String| CommandError::failed(format!("{about} cannot be read: {error}"));
         let message = Message::parse(source, None, json.get()).map_err(|error| unreadable(error.message))?;
         Ok((message, serde_json::from_str(json.get()).map_err(|error| unreadable(error.to_string()))?))
+    }
+
+    /// Whether an event was erased. Lists leave such events out.
+    pub async fn is_erased(&self, source: &str, sequence: i64) -> Result<bool> {
+        match self.event(source, sequence).await {
+            Ok(_) => Ok(false),
+            Err(error) if error.is_exit(Exit::NotFound) => Ok(is_erased(&error)),
+            Err(error) => Err(error),
+        }
     }
 
     /// The body of an event. Fails if it does not match its hash.

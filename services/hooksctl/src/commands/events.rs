@@ -1,8 +1,12 @@
-//! `hooksctl events`: lists, searches and shows stored events.
+//! `hooksctl events`: finds, shows, exports and erases stored events.
 
+mod erase;
+mod export;
+
+use crate::args::Global;
 use crate::args::event_name::{EventArg, EventName};
+use crate::args::search::SearchArgs;
 use crate::args::timestamp::parse_timestamp;
-use crate::args::{Global, Where};
 use crate::client::Endpoint;
 use crate::client::stream::{Message, MessageBody};
 use crate::error::CommandError;
@@ -19,27 +23,29 @@ use hooks_verify::{is_sensitive_header, mask};
 use serde_json::Value;
 use std::borrow::Cow;
 
-/// List, search and show stored events
+/// Find, show, export and erase stored events
 #[derive(Debug, clap::Subcommand)]
 pub enum Command {
     List(ListArgs),
     Show(ShowArgs),
+    Export(export::ExportArgs),
+    Erase(erase::Args),
 }
 
 /// List or search events, newest first
 ///
-/// A search is an id, an event type, or a condition on a field or header. All words must match:
+/// A search has the syntax of the search box: whole values in any field or header, and conditions. All must match:
 ///
-///   hooksctl events list demo order.paid body.customer.id=42 headers.x-region=eu
+///   hooksctl events list demo ada@example.com type=order.paid headers.x-region=eu
 ///
-/// Talks to: the subscribe service; for a search the inspector.
+/// Talks to: the subscribe service, which checks up to 20,000 events and says how far it got. A search uses the
+/// inspector's index instead if the token may, and the only other options are --from, --until and --limit.
 #[derive(Debug, clap::Args)]
 pub struct ListArgs {
     /// Source of the events
     source: String,
-    /// Id, type, body.FIELD=VALUE or headers.NAME=VALUE
-    #[arg(conflicts_with_all = ["after", "before", "asc", "filter"])]
-    search: Vec<String>,
+    #[command(flatten)]
+    search: SearchArgs,
     /// Number of events
     #[arg(long, short = 'n', default_value = "20", value_parser = clap::value_parser!(u64).range(1..))]
     limit: u64,
@@ -64,8 +70,6 @@ pub struct ListArgs {
     /// Oldest first
     #[arg(long)]
     asc: bool,
-    #[command(flatten)]
-    matching: Where,
 }
 
 /// Show the headers and the body of an event
@@ -86,28 +90,33 @@ pub async fn run(global: &Global, command: Command) -> Result<()> {
     match command {
         Command::List(args) => list(global, args).await,
         Command::Show(args) => show(global, args).await,
+        Command::Export(args) => export::run(global, args).await,
+        Command::Erase(args) => erase::run(global, args).await,
     }
 }
 
 async fn list(global: &Global, args: ListArgs) -> Result<()> {
-    let more = if args.search.is_empty() {
-        list_stored(global, &args).await?
-    } else {
-        search(global, &args).await?
+    let search = args.search.text()?;
+    let more = match search_index(global, &args, search.as_deref()).await {
+        Some((events, more)) => {
+            List::new(global.json, &COLUMNS).print(&events, |event| Row::from(event).cells(&args.source))?;
+            (!events.is_empty()).then_some(more)
+        }
+        None => list_stored(global, &args, search.clone()).await?,
     };
     match more {
-        None if !global.json => note(&empty_message(&args)),
+        None if !global.json => note(&empty_message(&args, search.as_deref())),
         Some(true) => note("There are more. Show them with --limit or --before."),
         _ => {}
     }
     Ok(())
 }
 
-/// How many pages to request for a filter. The server checks up to 1,000 events for each.
+/// How many pages to request for a search. The server checks up to 1,000 events for each.
 const MAX_FILTERED_PAGES: u32 = 20;
 
 /// Prints the events that match the options. Returns whether there are more, or `None` if there are none at all.
-async fn list_stored(global: &Global, args: &ListArgs) -> Result<Option<bool>> {
+async fn list_stored(global: &Global, args: &ListArgs, search: Option<String>) -> Result<Option<bool>> {
     let (endpoint, source) = (global.subscribe()?, &args.source);
     let query = EventQuery {
         after: args.after,
@@ -116,7 +125,8 @@ async fn list_stored(global: &Global, args: &ListArgs) -> Result<Option<bool>> {
         until: args.until,
         delivery_id: args.delivery_id.clone(),
         event_type: args.event_type.clone(),
-        filter: args.matching.filter.as_ref().map(ToString::to_string),
+        filter: None,
+        q: search,
         order: args.asc.then_some(Order::OldestFirst),
         limit: i64::try_from(args.limit).ok(),
     };
@@ -132,7 +142,7 @@ async fn list_stored(global: &Global, args: &ListArgs) -> Result<Option<bool>> {
         }
         searched += 1;
         let position = |next: EventQuery| if args.asc { next.after } else { next.before };
-        if query.filter.is_some()
+        if query.q.is_some()
             && searched == MAX_FILTERED_PAGES
             && let Some(number) = pages.next_query().and_then(position)
         {
@@ -144,36 +154,45 @@ async fn list_stored(global: &Global, args: &ListArgs) -> Result<Option<bool>> {
     Ok((printed > 0).then_some(false))
 }
 
-/// The same for the events that match the search.
-async fn search(global: &Global, args: &ListArgs) -> Result<Option<bool>> {
+/// The events that the inspector's index finds, and whether there are more. None if subscribe has to scan instead: the
+/// inspector lacks an option, rejects a listener's token, or cannot be reached.
+async fn search_index(
+    global: &Global,
+    args: &ListArgs,
+    search: Option<&str>,
+) -> Option<(Vec<events::EventSummary>, bool)> {
+    let needs_scan = args.asc
+        || args.after.or(args.before).is_some()
+        || args.delivery_id.is_some()
+        || args.event_type.is_some();
+    // The default inspector may belong to another relay than the given server.
+    if needs_scan || global.server.is_some() && global.inspector.is_none() {
+        return None;
+    }
     let query = events::EventQuery {
         source: Some(args.source.clone()),
-        q: Some(args.search.join(" and ")),
+        q: Some(search?.to_owned()),
         from: args.from,
         until: args.until,
-        delivery_id: args.delivery_id.clone(),
-        event_type: args.event_type.clone(),
         ..events::EventQuery::default()
     };
     let limit = usize::try_from(args.limit).unwrap_or(usize::MAX);
-    let (events, more) = global.inspector()?.search_events(&query)?.take(limit).await?;
-    List::new(global.json, &COLUMNS).print(&events, |event| Row::from(event).cells(&args.source))?;
-    Ok((!events.is_empty()).then_some(more))
+    global.inspector().ok()?.search_events(&query).ok()?.take(limit).await.ok()
 }
 
-fn empty_message(args: &ListArgs) -> String {
+fn empty_message(args: &ListArgs, search: Option<&str>) -> String {
     let source = &args.source;
-    let filtered = args.matching.filter.is_some()
-        || args.after.or(args.before).is_some()
+    let filtered = args.after.or(args.before).is_some()
         || args.from.or(args.until).is_some()
         || args.delivery_id.is_some()
         || args.event_type.is_some();
-    if !args.search.is_empty() {
+    if let Some(search) = search {
         let list = |search: &str| format!("hooksctl events list {} {search}", quoted(source));
         return with_commands(
-            &format!("No events of {source} match `{}`. Search for", printable(&args.search.join(" "))),
+            &format!("No events of {source} match `{}`. Search for", printable(search)),
             &[
-                ("an id or a type", &list("order.paid")),
+                ("a whole value", &list("ada@example.com")),
+                ("one with spaces", &list("'\"Ada Lovelace\"'")),
                 ("a field of the body", &list("body.customer.id=42")),
                 ("a header", &list("headers.x-region=eu")),
             ],

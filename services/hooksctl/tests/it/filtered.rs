@@ -86,7 +86,7 @@ async fn tail_list_and_replay_use_matching_events() {
     let none = relay.run(&[&replay[..], &["amount>=99"]].concat()).await;
     assert_says(&none, 3, &["none of these events of demo matches the filter"]);
     let none = relay.run(&["events", "list", "demo", "--where", "amount>=99"]).await.expect_success();
-    assert!(none.stderr.contains("No events of demo match these options"), "{}", none.stderr);
+    assert!(none.stderr.contains("No events of demo match `amount>=99`"), "{}", none.stderr);
     let invalid = relay.run(&["tail", "demo", "--where", r#"{"type":{"$gt":true}}"#]).await;
     assert_says(&invalid, 2, &["--where", "where.type.$gt: expected a number or a string"]);
 }

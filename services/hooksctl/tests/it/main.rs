@@ -13,6 +13,7 @@ mod destinations;
 mod dev;
 mod doctor;
 mod explain;
+mod export;
 mod filter;
 mod filtered;
 mod first_minutes;

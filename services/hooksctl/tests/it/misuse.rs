@@ -164,7 +164,7 @@ async fn short_help_is_short_and_long_help_says_what_a_command_talks_to() {
         assert!(text.contains(talks_to), "{command:?}: {text}");
     }
     let groups = run("hooksctl", &["--help"], &[], b"").await.expect_success().stdout;
-    assert!(groups.contains("\nLook         events      List and show events\n"), "{groups}");
+    assert!(groups.contains("\nLook         events      Find, show, export and erase events\n"), "{groups}");
     for args in [&["help", "options"][..], &["options"]] {
         let options = run("hooksctl", args, &[], b"").await.expect_success().stdout;
         assert!(options.contains("HOOKS_SERVER") && options.contains("Exit codes"), "{options}");

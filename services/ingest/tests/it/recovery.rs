@@ -136,6 +136,23 @@ async fn command_counts_and_requests_only_what_is_missing() {
 }
 
 #[tokio::test]
+async fn erased_event_is_neither_recovered_nor_stored_again_nor_redelivered() {
+    let provider = GitHub::start().await;
+    let stage = start(&provider, "").await;
+    provider.send("erased").await;
+    stage.db.execute("select erase_events('{hub}', '{1}')", &[]).await;
+    assert_recovers(&stage, &["--since", "2d"], "1 sent, 1 in the log, 0 requested again").await;
+    // Only a duplicate after ten seconds requests a redelivery.
+    stage.db.execute("update events set received_at = received_at - interval '11 seconds'", &[]).await;
+    provider.send("erased").await;
+    let counts =
+        "select (select count(*) from events where source = 'hub'), (select count(*) from duplicates),
+        (select count(*) from replay_requests)";
+    let row = stage.db.query_one(counts, &[]).await;
+    assert_eq!([0, 1, 2].map(|at| row.get::<_, i64>(at)), [1, 1, 0]);
+}
+
+#[tokio::test]
 async fn unsigned_request_with_its_id_does_not_suppress_a_delivery() {
     let provider = GitHub::start().await;
     let stage = start(&provider, "").await;

@@ -158,12 +158,14 @@ fn phrase(event: &AuditEvent, rejected: bool) -> String {
         "event.replay" => {
             let number = event.metadata.as_ref().and_then(|details| details.get("sequence")?.as_i64());
             return format!(
-                "replayed {} #{} to",
+                "replayed {}/{} to",
                 detail(event, "source").unwrap_or("an event"),
                 number.unwrap_or_default()
             );
         }
         "event.replay_to_listeners" => "replayed",
+        "event.erase" if event.target_id.contains('/') => "erased",
+        "event.erase" => return format!("erased {}", counted(event.affected, "event")),
         "event.redeliver" => "sent again",
         other => other,
     };
@@ -185,7 +187,7 @@ fn target(event: &AuditEvent, name: Option<&str>) -> Markup {
         "" if id.contains('/') => format!("/events/{id}"),
         _ => return html! {},
     };
-    let shown = name.map_or_else(|| id.replace('/', " #"), str::to_owned);
+    let shown = name.unwrap_or(id);
     html! { a href=(path) { (shown) } }
 }
 

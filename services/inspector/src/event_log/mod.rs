@@ -3,6 +3,7 @@
 pub mod position;
 pub mod schemes;
 pub mod store;
+pub mod titles;
 
 use hooks_core::event::Event;
 

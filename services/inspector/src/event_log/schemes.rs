@@ -39,7 +39,8 @@ pub struct Scheme {
     pub not_renewable: Option<NotRenewable>,
     /// Whether a managed source still waits for its secret.
     pub needs_secret: bool,
-    locations: Locations,
+    /// Where the current settings have their credentials.
+    pub locations: Locations,
 }
 
 impl Scheme {

@@ -23,14 +23,11 @@ const MAX_REST: Duration = Duration::from_millis(250);
 /// What open pages receive.
 #[derive(Debug, Clone)]
 pub enum LiveUpdate {
-    Event(Arc<EventRow>),
+    /// A new event, and a time before it was read.
+    Event(Arc<EventRow>, Instant),
     /// The position of a source moves from `from` to `last` without single events: either too many arrived at once, or
     /// the log lost its newest events in a failover.
-    Jump {
-        source: String,
-        from: i64,
-        last: i64,
-    },
+    Jump { source: String, from: i64, last: i64 },
 }
 
 /// The hub to which live pages subscribe.
@@ -123,9 +120,10 @@ impl Live {
 pub async fn since(db: &Connection, head: &Head, seen: i64) -> Result<Vec<LiveUpdate>, StoreError> {
     let missing = head.sequence - seen;
     if let Some(at) = head.received_at.filter(|_| (0..=MAX_SINGLE_EVENTS).contains(&missing)) {
+        let read_at = Instant::now();
         let rows = events::after(db, &head.source, seen, head.sequence, Day::containing(at)).await?;
         if rows.len() as i64 == missing {
-            return Ok(rows.into_iter().map(|row| LiveUpdate::Event(Arc::new(row))).collect());
+            return Ok(rows.into_iter().map(|row| LiveUpdate::Event(Arc::new(row), read_at)).collect());
         }
     }
     Ok(vec![LiveUpdate::Jump { source: head.source.clone(), from: seen, last: head.sequence }])

@@ -49,13 +49,10 @@ pub struct EventFilter {
 }
 
 impl EventFilter {
-    /// Applies the search's filter to the event with its credentials masked. Otherwise `query.key^=a` would reveal a
-    /// key, one character at a time.
-    pub fn matches(&self, source: &str, event: Event<'_>) -> bool {
-        let target = self.schemes.shown_target(source, event.target);
-        let shown = self.schemes.shown_headers(source, event.target, event.headers).into_iter();
-        let headers: Vec<_> = shown.map(|(name, value)| (name.into_bytes(), value.into_bytes())).collect();
-        self.search.matches(&Event { target: target.as_bytes(), headers: &headers, ..event })
+    /// Whether the search finds the event. `event` has the headers and the body of `row`.
+    pub fn matches(&self, row: &EventRow, event: &Event<'_>) -> bool {
+        row.erased_at.is_none()
+            && self.search.matches(&row.ids(), event, &self.schemes.locations(&row.source))
     }
 
     pub fn covers(&self, source: &str) -> bool {
@@ -253,18 +250,11 @@ fn compare(filter: &EventFilter, hits: Vec<events::Hit>, limit: i64, began: Inst
     let mut batch = Batch { read: 0, rows: Vec::new(), end: None };
     for hit in hits {
         let row = &hit.row;
-        let known = [Some(row.event_id.as_str()), row.delivery_id.as_deref(), row.event_type.as_deref()];
-        let known: Vec<&str> = known.into_iter().flatten().collect();
-        let event = Event {
-            event_type: row.event_type.as_deref(),
-            method: &row.method,
-            target: &row.target,
-            headers: &decode_headers(&hit.headers),
-            body: hit.body.clone(),
-        };
+        let headers = decode_headers(&hit.headers);
+        let is_match = filter.matches(row, &hit.filter_input(&headers));
         batch.read += 1;
         batch.end = (hit.found == limit || hit.found > batch.read as i64).then(|| row.position());
-        if filter.search.has_words(&known) && filter.matches(&row.source, event) {
+        if is_match {
             batch.rows.push(hit.row);
         }
         if began.elapsed() > SCAN_TIME {

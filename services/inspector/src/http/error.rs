@@ -26,6 +26,8 @@ pub enum Error {
     Conflict { code: ErrorCode, message: String },
     #[error("{message}")]
     Gone { code: ErrorCode, message: String },
+    #[error("event {source_name}/{sequence} was erased")]
+    EventErased { source_name: String, sequence: i64 },
     #[error("the request body is longer than {0} bytes")]
     TooLarge(usize),
     #[error("the request body could not be read")]
@@ -75,7 +77,7 @@ impl Error {
             Error::MethodNotAllowed(_) => 405,
             Error::SlowBody(_) => 408,
             Error::Conflict { .. } => 409,
-            Error::Gone { .. } => 410,
+            Error::Gone { .. } | Error::EventErased { .. } => 410,
             Error::TooLarge(_) => 413,
             Error::MediaType(_) => 415,
             Error::WrongHost => 421,
@@ -102,6 +104,7 @@ impl Error {
             Error::Conflict { code, .. } | Error::Gone { code, .. } | Error::Unprocessable { code, .. } => {
                 *code
             }
+            Error::EventErased { .. } => ErrorCode::EventErased,
             Error::TooLarge(_) => ErrorCode::TooLarge,
             Error::MediaType(_) => ErrorCode::MediaType,
             Error::WrongHost => ErrorCode::WrongHost,

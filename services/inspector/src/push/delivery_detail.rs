@@ -22,6 +22,7 @@ struct Surroundings {
     id: DeliveryId,
     #[from_row(flatten)]
     queue: QueuePosition,
+    erased: bool,
     now: OffsetDateTime,
     signing: String,
     ordered: bool,
@@ -114,6 +115,7 @@ impl Surroundings {
             DeliveryState::Cancelled if delivery.cancelled_by_script => {
                 "Cancelled by the subscription's script.".to_owned()
             }
+            DeliveryState::Cancelled if self.erased => "Cancelled, because the event was erased.".to_owned(),
             DeliveryState::Cancelled => "Cancelled by an operator.".to_owned(),
             DeliveryState::Failed => match delivery.failure {
                 Some(FailureReason::Exhausted) => {

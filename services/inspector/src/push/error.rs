@@ -14,6 +14,8 @@ pub enum OperatorError {
     NoDelivery(DeliveryId),
     #[error("event {source_name}/{sequence} does not exist or has expired")]
     NoEvent { source_name: String, sequence: i64 },
+    #[error("event {source_name}/{sequence} was erased")]
+    EventErased { source_name: String, sequence: i64 },
     #[error("source {0} does not exist")]
     NoSource(String),
     #[error(
@@ -74,6 +76,9 @@ impl From<OperatorError> for Error {
             OperatorError::NoSubscription(_) => Error::NotFound("push subscription"),
             OperatorError::NoDelivery(_) => Error::NotFound("delivery"),
             OperatorError::NoEvent { .. } => Error::NotFound("event"),
+            OperatorError::EventErased { source_name, sequence } => {
+                Error::EventErased { source_name, sequence }
+            }
             OperatorError::NoSource(_) => Error::unprocessable(ErrorCode::UnknownSource, message),
             OperatorError::Invalid { .. } => Error::unprocessable(ErrorCode::InvalidRequest, message),
             OperatorError::NameTaken => Error::conflict(ErrorCode::NameTaken, message),

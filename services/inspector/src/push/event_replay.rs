@@ -21,6 +21,7 @@ use time::OffsetDateTime;
 ///
 /// # Errors
 /// [`OperatorError::InFlight`] if the only subscription is already sending it. Of several, such ones are skipped.
+/// [`OperatorError::EventErased`] if the event was erased.
 pub async fn replay_event(
     db: &Connection,
     actor: &Actor,
@@ -81,6 +82,8 @@ async fn push_found(
     let id = ids::delivery_id(OffsetDateTime::now_utc());
     transaction(db, async {
         lock_live(db, subscription).await?;
+        // An erasure may have held the lock.
+        find(db, source, sequence).await?;
         let row = db.row(REPLAY_EVENT, &[&subscription, &id, &source, &sequence, &received_at]).await?;
         let delivery: DeliveryId = row.ok_or(OperatorError::InFlight)?.get("id");
         db.run(END_BACKOFF, &[&subscription]).await?;
@@ -110,10 +113,14 @@ async fn to_listeners(
     .await
 }
 
-/// When an event was received. Reads only the day that contains its sequence.
+/// When an event was received. Fails if it was erased. Reads only the day that contains its sequence.
 async fn find(db: &Connection, source: &str, sequence: i64) -> Result<OffsetDateTime, OperatorError> {
     let missing = || OperatorError::NoEvent { source_name: source.to_owned(), sequence };
     let day = day_containing(db, source, sequence).await?.ok_or_else(missing)?;
     let row = db.row(FIND_EVENT, &[&source, &sequence, &day.start(), &day.end()]).await?;
-    Ok(row.ok_or_else(missing)?.get("received_at"))
+    let row = row.ok_or_else(missing)?;
+    if row.get("is_erased") {
+        return Err(OperatorError::EventErased { source_name: source.to_owned(), sequence });
+    }
+    Ok(row.get("received_at"))
 }

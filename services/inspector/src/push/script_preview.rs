@@ -2,6 +2,7 @@
 
 use super::error::OperatorError;
 use super::filter;
+use crate::event_log::store::erased;
 use crate::http::RequestContext;
 use crate::http::error::Error;
 use hooks_api::push::settings::Settings;
@@ -61,6 +62,11 @@ pub async fn preview(
             break;
         }
     }
+    // Scripts can run for longer than an erasure may take.
+    let source = &subscription.source;
+    let shown: Vec<_> = preview.events.iter().map(|event| (source.as_str(), event.sequence)).collect();
+    let erased = erased::among(&*context.connection().await?, &shown).await?;
+    preview.events.retain(|event| !erased.contains(&(source.clone(), event.sequence)));
     Ok(preview)
 }
 

@@ -3,6 +3,7 @@
 pub mod api;
 pub mod managed;
 pub(crate) mod pages;
+pub mod series;
 pub mod store;
 
 use crate::http::caller::VisibleSources;

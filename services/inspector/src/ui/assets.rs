@@ -13,7 +13,7 @@ struct Asset {
     text: &'static str,
 }
 
-const ALL: [Asset; 6] = [
+const ALL: [Asset; 8] = [
     Asset {
         name: "style",
         extension: "css",
@@ -39,6 +39,18 @@ const ALL: [Asset; 6] = [
         text: include_str!("../../assets/live.js"),
     },
     Asset {
+        name: "split",
+        extension: "js",
+        media: "text/javascript; charset=utf-8",
+        text: include_str!("../../assets/split.js"),
+    },
+    Asset {
+        name: "search",
+        extension: "js",
+        media: "text/javascript; charset=utf-8",
+        text: include_str!("../../assets/search.js"),
+    },
+    Asset {
         name: "first",
         extension: "js",
         media: "text/javascript; charset=utf-8",
@@ -60,7 +72,7 @@ impl Asset {
 }
 
 /// The addresses, in the order of the assets.
-static PATHS: LazyLock<[String; 6]> =
+static PATHS: LazyLock<[String; 8]> =
     LazyLock::new(|| ALL.each_ref().map(|asset| format!("/assets/{}", asset.file())));
 
 pub fn style_path() -> &'static str {
@@ -68,11 +80,11 @@ pub fn style_path() -> &'static str {
 }
 
 pub fn script_paths() -> &'static [String] {
-    &PATHS[1..5]
+    &PATHS[1..7]
 }
 
 pub fn icon_path() -> &'static str {
-    &PATHS[5]
+    &PATHS[7]
 }
 
 /// Serves an asset. A page of another build may ask for another hash; it gets the current file, which is not cached.

@@ -2,7 +2,7 @@
 
 use super::assets;
 use super::phrases::counted;
-use super::words::{Tone, sentence_case, sign};
+use super::words::{Tone, prose, sentence_case, sign};
 use crate::http::caller::Caller;
 use crate::http::error::Error;
 use crate::http::{Incoming, RequestContext, Response};
@@ -65,25 +65,52 @@ pub fn detail(context: &RequestContext, list: (&str, &str), title: &str, content
 /// [`detail`] with links or buttons beside the title.
 pub fn detail_with(
     context: &RequestContext,
-    (list, path): (&str, &str),
+    list: (&str, &str),
     title: &str,
     actions: Markup,
     content: Markup,
 ) -> Response {
-    let inside = html! {
+    detail_page(context, list.0, title, item(context, list, title, actions, content))
+}
+
+/// [`detail`] with the list, which wide screens show beside it. The item comes first for screen readers.
+pub fn detail_beside(
+    context: &RequestContext,
+    list: (&str, &str),
+    title: &str,
+    content: Markup,
+    beside: Markup,
+) -> Response {
+    let item = item(context, list, title, html! {}, content);
+    detail_page(context, list.0, title, html! { div.split { div id="item" { (item) } (beside) } })
+}
+
+fn item(
+    context: &RequestContext,
+    (list, path): (&str, &str),
+    title: &str,
+    actions: Markup,
+    content: Markup,
+) -> Markup {
+    html! {
         nav.crumbs aria-label="Back" { a href=(path) { "← " (list) } }
         (head(title, actions))
         (notice(context))
         (content)
-    };
-    Response::html(
-        200,
-        with_navigation(&context.caller, &context.incoming.path, &format!("{title} · {list}"), inside),
-    )
+    }
+}
+
+fn detail_page(context: &RequestContext, list: &str, title: &str, inside: Markup) -> Response {
+    let title = format!("{title} · {list}");
+    Response::html(200, with_navigation(&context.caller, &context.incoming.path, &title, inside))
 }
 
 fn head(title: &str, actions: Markup) -> Markup {
     html! { div.head { h1 { (title) } @if !actions.0.is_empty() { div.buttons { (actions) } } } }
+}
+
+fn brand() -> Markup {
+    html! { img src=(assets::icon_path()) alt="" width="22" height="22"; "hooks" }
 }
 
 fn with_navigation(caller: &Caller, here: &str, title: &str, inside: Markup) -> Markup {
@@ -92,7 +119,7 @@ fn with_navigation(caller: &Caller, here: &str, title: &str, inside: Markup) -> 
         title,
         html! {
             header.top { div {
-                a.brand href="/" { "hooks" }
+                a.brand href="/" { (brand()) }
                 nav.main aria-label="Main" {
                     @for (path, name) in TABS {
                         a href=(path) aria-current=[is_at(path, current_tab(here)).then_some("page")] {
@@ -100,7 +127,8 @@ fn with_navigation(caller: &Caller, here: &str, title: &str, inside: Markup) -> 
                         }
                     }
                 }
-                nav.main.own aria-label="Settings and account" {
+                nav.main.own aria-label="Help, settings and account" {
+                    a href="/help" aria-current=[is_at("/help", here).then_some("true")] { "Guide" }
                     @if caller.is_admin() {
                         a href=(SETTINGS[0].0) aria-current=[in_settings.then_some("true")] { "Settings" }
                     }
@@ -139,7 +167,7 @@ pub fn finding(tone: Tone, words: Markup, actions: Markup) -> Markup {
 
 /// A page for visitors who are not signed in.
 pub fn anonymous_page(status: u16, title: &str, content: Markup) -> Response {
-    let body = html! { main.narrow id="main" { p.brand { "hooks" } h1 { (title) } (content) } };
+    let body = html! { main.narrow id="main" { p.brand { (brand()) } h1 { (title) } (content) } };
     Response::html(status, document(title, body))
 }
 
@@ -181,13 +209,13 @@ pub fn error_note(error: &Error) -> Markup {
     html! { p.note.bad role="alert" { (sentence(&error.to_string())) } }
 }
 
-/// A message with a capital first letter and a full stop.
-pub fn sentence(text: &str) -> String {
+/// A message with a capital first letter and a full stop, as [`prose`].
+pub fn sentence(text: &str) -> Markup {
     let mut out = sentence_case(text);
     if !out.ends_with(['.', '!', '?']) {
         out.push('.');
     }
-    out
+    prose(&out)
 }
 
 /// The hidden field that every form of a signed-in user has.

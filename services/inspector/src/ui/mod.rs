@@ -8,6 +8,7 @@ pub mod json;
 pub mod layout;
 pub mod links;
 pub mod list_controls;
+pub mod period;
 pub mod phrases;
 pub mod plot;
 pub mod words;

@@ -11,8 +11,10 @@ use time::{Duration, OffsetDateTime, UtcOffset};
 
 const WIDTH: f64 = 600.0;
 const HEIGHT: f64 = 120.0;
-/// Samples are a minute apart. Where two are further apart, some are missing.
-const GAP: Duration = Duration::seconds(150);
+/// Values of a line: about one for every three pixels.
+pub const MAX_POINTS: i64 = 180;
+/// The shortest span of a line. Its four labels are whole minutes apart.
+const MIN_SPAN: Duration = Duration::minutes(6);
 
 /// The unit of the vertical axis.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -56,12 +58,18 @@ impl Unit {
 pub struct Span {
     pub from: OffsetDateTime,
     pub to: OffsetDateTime,
+    /// The time between two values of a line, in whole minutes.
+    pub step: Duration,
 }
 
 impl Span {
-    pub fn last(length: Duration) -> Self {
+    /// The last `length`, in at most `points` steps. It begins with the `first` sample if that is younger, so that the
+    /// line of a new installation fills the plot.
+    pub fn fitted(length: Duration, first: Option<OffsetDateTime>, points: i64) -> Self {
         let to = OffsetDateTime::now_utc();
-        Self { from: to - length, to }
+        let length = (to - first.unwrap_or(to)).max(MIN_SPAN).min(length);
+        let step = Duration::minutes((length.whole_minutes() + points - 1) / points);
+        Self { from: to - length, to, step }
     }
 
     fn x(self, at: OffsetDateTime) -> f64 {
@@ -73,9 +81,7 @@ impl Span {
     fn labels(self) -> [Markup; 4] {
         let third: Duration = (self.to - self.from) / 3;
         let (kind, format) = match self.to - self.from {
-            short if short < Duration::minutes(10) => {
-                ("second", format_description!("[hour]:[minute]:[second]"))
-            }
+            short if short < MIN_SPAN => ("second", format_description!("[hour]:[minute]:[second]")),
             long if long > Duration::hours(25) => {
                 ("day", format_description!("[month]-[day] [hour]:[minute]"))
             }
@@ -123,7 +129,7 @@ pub fn lines(name: &str, points: &[Point], second: (&str, &[Point]), unit: Unit,
 fn trace(points: &[Point], top: f64, span: Span) -> (String, String) {
     let y = |value: f64| HEIGHT - value / top * HEIGHT;
     let (mut area, mut path) = (String::new(), String::new());
-    for piece in points.chunk_by(|a, b| b.at.0 - a.at.0 <= GAP) {
+    for piece in points.chunk_by(|a, b| b.at.0 - a.at.0 <= span.step * 2.5) {
         let places: Vec<String> =
             piece.iter().map(|point| format!("{:.1} {:.1}", span.x(point.at.0), y(point.value))).collect();
         let ends = [piece.first(), piece.last()].map(|point| point.map_or(0.0, |point| span.x(point.at.0)));
@@ -151,8 +157,8 @@ pub fn attempts(name: &str, recent: &[AttemptPoint]) -> Markup {
         return empty_plot(name, "No attempts yet.");
     };
     let second = Duration::SECOND;
-    let span =
-        Span { from: first.started_at - second, to: last.started_at.max(first.started_at + second) + second };
+    let to = last.started_at.max(first.started_at + second) + second;
+    let span = Span { from: first.started_at - second, to, step: Duration::MINUTE };
     let seconds = |attempt: &AttemptPoint| f64::from(attempt.duration_ms) / 1000.0;
     let max = recent.iter().map(seconds).fold(0.001, f64::max);
     let top = Unit::Seconds.top(max);
@@ -227,7 +233,7 @@ mod tests {
     #[test]
     fn a_line_breaks_where_no_samples_were_taken() {
         let to = OffsetDateTime::UNIX_EPOCH + Duration::days(1);
-        let span = Span { from: to - Duration::HOUR, to };
+        let span = Span { from: to - Duration::HOUR, to, step: Duration::MINUTE };
         let at = |minute: i64, value| Point { at: Timestamp(span.from + Duration::minutes(minute)), value };
         let drawn = line("Rate", &[at(0, 1.0), at(1, 2.0), at(30, 0.0), at(60, 1.5)], Unit::Number, span)
             .into_string();
@@ -238,7 +244,7 @@ mod tests {
 
     #[test]
     fn second_line_appears_only_if_it_is_not_zero() {
-        let span = Span::last(Duration::HOUR);
+        let span = Span::fitted(Duration::HOUR, None, MAX_POINTS);
         let at = |value| [Point { at: Timestamp(span.to), value }];
         let drawn =
             |value| lines("Rate", &at(4.0), ("rejected", &at(value)), Unit::Number, span).into_string();

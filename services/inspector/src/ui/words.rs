@@ -108,6 +108,16 @@ pub fn sentence_case(text: &str) -> String {
     letters.next().map(char::to_uppercase).into_iter().flatten().chain(letters).collect()
 }
 
+/// Text that has code between backticks, as messages for the terminal do. A backtick without a partner stays.
+pub fn prose(text: &str) -> Markup {
+    let parts: Vec<&str> = text.split('`').collect();
+    html! { @for (index, part) in parts.iter().enumerate() {
+        @if index % 2 == 0 { (part) }
+        @else if index + 1 < parts.len() { code { (part) } }
+        @else { "`" (part) }
+    } }
+}
+
 /// A number of bytes, such as 1.5 KiB.
 pub fn size(bytes: i64) -> String {
     match bytes {
@@ -127,9 +137,14 @@ pub fn took(ms: i32) -> String {
     if ms < 1 { "<1 ms".to_owned() } else { duration(f64::from(ms) / 1000.0) }
 }
 
-/// A share such as 33%.
+/// A share such as 33%. Only the whole is 100%.
 pub fn percent(part: i64, whole: i64) -> String {
-    if whole == 0 { "–".to_owned() } else { format!("{:.0}%", part as f64 / whole as f64 * 100.0) }
+    let max = if part < whole { 99.0 } else { 100.0 };
+    if whole == 0 {
+        "–".to_owned()
+    } else {
+        format!("{:.0}%", (part as f64 / whole as f64 * 100.0).min(max))
+    }
 }
 
 #[cfg(test)]
@@ -151,6 +166,12 @@ mod tests {
     fn counts_are_cut_and_shares_are_in_percent() {
         assert_eq!((count(7, 1000).as_str(), count(1001, 1000).as_str()), ("7", "1,000+"));
         assert_eq!((percent(1, 3).as_str(), percent(0, 0).as_str()), ("33%", "–"));
+        assert_eq!([percent(999, 1000), percent(7, 7)], ["99%", "100%"]);
+    }
+
+    #[test]
+    fn only_pairs_of_backticks_mark_code() {
+        assert_eq!(prose("set `<a>`, not `b").into_string(), "set <code>&lt;a&gt;</code>, not `b");
     }
 
     #[test]

@@ -13,7 +13,9 @@ const sizes = { desktop: { width: 1280, height: 800 }, phone: { width: 390, heig
 export const history = `
   insert into samples (series, subject, at, value)
   select 'sequence', 'orders', t, round((n - 1440 + 30 * (sin(n / 90.0) - sin(16)))::numeric) from day
-  union all select 'rejected', 'orders', t, greatest(0, round((9 * sin(n / 40.0) - 6)::numeric)) from day
+  union all select 'total', 'sequence', t, round((n - 1440 + 30 * (sin(n / 90.0) - sin(16)))::numeric) from day
+  union all select 'total', unnest(array['pending', 'oldest_due']), t, greatest(0, round((90 * sin(n / 230.0))::numeric)) from day
+  union all select 'total', 'rejected', t, greatest(0, round((9 * sin(n / 40.0) - 6)::numeric)) from day
   union all select 'alive', 'push-worker', t, case when n between 700 and 730 then 0 else 1 end from day
   union all select 'pending', s.id, t, greatest(0, round((90 * sin(n / 230.0))::numeric)) from day, push_subscriptions s
   union all select 'oldest_due', s.id, t, greatest(0, 400 * sin(n / 230.0)) from day, push_subscriptions s

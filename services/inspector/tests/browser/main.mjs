@@ -5,6 +5,7 @@ import { copyFileSync, mkdirSync } from "node:fs";
 import { join } from "node:path";
 import * as browser from "./browser.mjs";
 import { earlyPage, everyPage, findings, history } from "./appearance.mjs";
+import { fromAddressToRetry, providerEvents, searchBox, splitView } from "./events.mjs";
 import { Relay } from "./relay.mjs";
 import { Scenario } from "./scenario.mjs";
 import { connectProvider, manageWithoutScriptOrMouse } from "./sources.mjs";
@@ -27,7 +28,7 @@ async function paths() {
   const delivery = await scenario.admin.locator("tbody a[href^='/deliveries/']").first().getAttribute("href");
   await browser.go(scenario.admin, "/events?push=failed");
   const failed = await browser.rows(scenario.admin).first().getAttribute("href");
-  const fine = ["/", "/?span=day", "/events", "/events?push=failed", "/events/orders/2", failed, scenario.event, `${scenario.event}?view=hex`,
+  const fine = ["/", "/?span=day", "/help/guides/deliver", "/events", "/events?push=failed", "/events/orders/2", "/events/github/1", failed, scenario.event, `${scenario.event}?view=hex`,
     `${scenario.event}?view=headers`, "/events/orders/2/compare?with=1", "/events/replay?id=orders/1&id=orders/2",
     "/deliveries", "/deliveries?state=failed", "/deliveries/retry?state=failed", "/deliveries/cancel?state=pending", delivery,
     `/deliveries?subscription=${scenario.subscription.split("/").pop()}`, "/rejected", "/sources", "/sources?new", "/sources/orders",
@@ -66,6 +67,10 @@ try {
   await scenario.transformation();
   await connectProvider(scenario);
   await manageWithoutScriptOrMouse(scenario);
+  await providerEvents(scenario);
+  await fromAddressToRetry(scenario);
+  await splitView(scenario);
+  await searchBox(scenario);
   relay.sql(history);
   await everyPage(scenario.admin, await paths(), shots);
   step("every page opens in light and dark, on desktop and phone, fits, can be used by keyboard, and has no axe findings");

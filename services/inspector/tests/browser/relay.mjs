@@ -11,6 +11,8 @@ const bin = process.env.HOOKS_BIN;
 const usual = `sources:
   orders: {verifier: github, secret: walk-secret-of-orders}
   billing: {verifier: github, secret: walk-secret-of-billing}
+  github: {verifier: github, secret: walk-secret-of-github}
+  stripe: {verifier: stripe, secret: whsec_walkSecretOfStripe0123456789}
 push:
   allow_destinations: [loopback]
   retry: {schedule: [1s]}

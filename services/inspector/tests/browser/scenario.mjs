@@ -30,6 +30,7 @@ export class Scenario {
   end() {
     this.pushed?.stop();
     this.forwarded?.stop();
+    this.accounting?.stop();
   }
 
   async firstAdmin() {
@@ -234,7 +235,7 @@ export class Scenario {
     await see(ada, "Retry started for 2 deliveries.");
     await until("the others to arrive", async () => {
       await go(ada, "/deliveries?state=delivered");
-      return await ada.locator("tbody").getByText("orders #").count() === 3;
+      return await ada.locator("tbody").getByText("orders/").count() === 3;
     });
     this.step("failed deliveries are retried by selection and by filter");
   }
@@ -299,7 +300,7 @@ export class Scenario {
     await hand.sees(eve.getByText('{"error":"maintenance"}').first());
     for (const colorScheme of ["dark", "light"]) {
       await eve.emulateMedia({ colorScheme });
-      await this.picture(eve, `event-${colorScheme}`);
+      await this.picture(eve, `event-failed-${colorScheme}`);
     }
 
     this.pushed.status = 200;

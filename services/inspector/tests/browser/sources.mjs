@@ -8,9 +8,9 @@ const secrets = ["whsec_walkFirstSecret0123456789", "whsec_walkSecondSecret01234
 let sent = 0;
 
 /** Sends an event with Stripe's signature, and returns the status. */
-async function send(url, secret) {
+export async function send(url, secret, event = { type: "invoice.paid" }) {
   sent += 1;
-  const body = JSON.stringify({ id: `evt_walk_${sent}`, type: "invoice.paid" });
+  const body = JSON.stringify({ id: `evt_walk_${sent}`, ...event });
   const time = Math.floor(Date.now() / 1000);
   const signature = createHmac("sha256", secret).update(`${time}.${body}`).digest("hex");
   const headers = { "Content-Type": "application/json", "Stripe-Signature": `t=${time},v1=${signature}` };

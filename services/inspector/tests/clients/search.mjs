@@ -1,5 +1,6 @@
 // Sends GitHub's published example payloads, then asks the inspector's search and subscribe's `where` the same random
-// questions. Usage: node search.mjs INGEST INSPECTOR SUBSCRIBE TOKEN [SEED]
+// questions, and compares searches for random values with a plain scan.
+// Usage: node search.mjs INGEST INSPECTOR SUBSCRIBE TOKEN [SEED]
 import assert from 'node:assert/strict';
 import { createHmac } from 'node:crypto';
 import { createRequire } from 'node:module';
@@ -56,3 +57,29 @@ for (let number = 0; number < QUERIES; number += 1) {
   if (number === 0) assert.equal(searched.length, merged);
 }
 console.log(`search and where agree on ${QUERIES} queries`);
+
+/** Bare values skip the fields whose name suggests a credential. */
+const CREDENTIAL = /token|secret|password|api[-_]?key/i;
+
+/** The text of every value of a payload that a bare value can match. */
+function texts(value) {
+  if (value === null || typeof value !== 'object') return [String(value)];
+  return Object.entries(value).flatMap(([name, member]) => (CREDENTIAL.test(name) ? [] : texts(member)));
+}
+
+// Headers have values, too, and a body's length can equal a number in another body.
+const scanned = events.map(({ name, payload }) => {
+  const length = String(Buffer.byteLength(JSON.stringify(payload)));
+  return new Set([name, length, ...texts(payload)]);
+});
+// What fetch sends with every request.
+const IN_HEADERS = /^(\*|\*\/\*|node|undici|cors|keep-alive)$/;
+const isUsable = (text) => text.length <= 500 && !text.includes('\0') && !IN_HEADERS.test(text);
+for (let number = 0; number < QUERIES; number += 1) {
+  const value = pick([...pick(scanned)].filter(isUsable));
+  const query = /^[\w@.-]+$/.test(value) && !/^(and|or)$/i.test(value) ? value : `"${value.replace(/["\\]/g, '\\$&')}"`;
+  const expected = scanned.flatMap((own, index) => (own.has(value) ? [index + 1] : []));
+  const searched = await sequences(inspector, `/api/events?source=billing&limit=100&q=${encodeURIComponent(query)}`);
+  assert.deepEqual(searched, expected, query);
+}
+console.log(`search and a scan agree on ${QUERIES} values`);

@@ -112,6 +112,7 @@ fn concrete(route: &Route) -> String {
     route
         .path
         .replace("{source}", "nosuch")
+        .replace("{folder}", "nosuch")
         .replace("{sequence}", "1")
         .replace("{name}", "nosuch")
         .replace("{code}", &Uuid::nil().to_string())

@@ -61,7 +61,7 @@ async fn delivery_page_shows_every_attempt_and_the_response() {
     assert_order(
         &text,
         &[
-            "alpha #1 → warehouse",
+            "alpha/1 → warehouse",
             "Retrying warehouse. It responded with 503. Next attempt in",
             "(attempt 2 of 3).",
             "Retry now",

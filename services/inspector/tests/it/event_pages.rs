@@ -130,7 +130,7 @@ async fn event_page_starts_with_the_result_and_retries_from_there() {
             "Not delivered to warehouse. It responded with 503. Failed after 1 attempt.",
             "Retry now",
             "Delivered to shop in 3 ms.",
-            "alpha #1",
+            "alpha/1",
             "Timeline",
             "Received from 203.0.113.9",
             "warehouse 503 Service Unavailable, 3 ms",
@@ -259,7 +259,7 @@ async fn list_shows_the_result_of_each_event_in_words() {
         &page_text(&page),
         &[
             "four",
-            "alpha #4",
+            "alpha/4",
             "No matching subscription",
             "three",
             "Delivered to 2 subscriptions",
@@ -289,7 +289,7 @@ async fn list_shows_the_result_of_each_event_in_words() {
     let nothing = page_text(&app.get(As::Browser(&ada), "/events?last=15m").await);
     assert!(nothing.contains("No events match. Clear filters"), "{nothing}");
     let wrong = page_text(&app.get(As::Browser(&ada), "/events?last=soon").await);
-    assert!(wrong.contains("last: `soon` is not a duration"), "{wrong}");
+    assert!(wrong.contains("last: soon is not a duration"), "{wrong}");
 }
 
 #[tokio::test]
@@ -364,7 +364,7 @@ async fn events_are_compared_field_by_field() {
     assert_order(
         &text,
         &[
-            "#3 compared with #1 (2 ms earlier)",
+            "alpha/3 compared with alpha/1 (2 ms earlier)",
             "3 differences, 3 fields the same",
             "amount 1099 2599",
             "refund \"re_18\"",
@@ -375,7 +375,7 @@ async fn events_are_compared_field_by_field() {
     let first = page_text(&app.get(As::Browser(&ada), "/events/alpha/1/compare").await);
     assert!(first.contains("There is no earlier event of this type."), "{first}");
     let across = page_text(&app.get(As::Browser(&ada), "/events/alpha/3/compare?with=beta/1").await);
-    assert!(across.contains("compared with beta #1"), "{across}");
+    assert!(across.contains("compared with beta/1"), "{across}");
     for (path, status) in [("?with=beta/1", 404), ("?with=9", 404), ("?with=x", 404), ("?with=2", 200)] {
         assert_eq!(
             app.get(As::Browser(&mem), &format!("/events/alpha/3/compare{path}")).await.status,
@@ -442,5 +442,5 @@ async fn event_page_needs_one_database_session_at_a_time() {
             .await;
     let ada = app.user("admin", "ada@example.com", &[]).await;
     app.store("alpha", "20 minutes", &[Stored::default()]).await;
-    assert!(page_text(&app.get(As::Browser(&ada), "/events/alpha/1").await).contains("alpha #1"));
+    assert!(page_text(&app.get(As::Browser(&ada), "/events/alpha/1").await).contains("alpha/1"));
 }

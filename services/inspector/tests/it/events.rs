@@ -13,7 +13,7 @@ fn sequences(list: &Value) -> Vec<(String, i64)> {
 }
 
 /// Follows `next` to the end.
-async fn all(app: &TestApp, token: &str, path: &str) -> Vec<(String, i64)> {
+pub async fn all(app: &TestApp, token: &str, path: &str) -> Vec<(String, i64)> {
     let (mut path, mut seen) = (path.to_owned(), Vec::new());
     for _ in 0..200 {
         let page = app.get(As::Token(token), &path).await;
@@ -324,7 +324,7 @@ async fn search_does_not_reveal_credentials() {
 }
 
 #[tokio::test]
-async fn comparison_finds_fields_that_the_index_has_no_room_for() {
+async fn comparison_finds_a_field_after_a_long_list() {
     let app = TestApp::open().await;
     let body = json!({"lines": (0..500).collect::<Vec<_>>(), "total": 7}).to_string();
     app.store("alpha", "1 hour", &[Stored { body: body.as_bytes(), ..Stored::default() }]).await;

@@ -4,8 +4,8 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 /// A folder may import only from the folders before it.
-const LAYERS: [&str; 9] =
-    ["http", "ui", "event_log", "audit", "sources", "accounts", "push", "events", "overview"];
+const LAYERS: [&str; 10] =
+    ["http", "ui", "event_log", "audit", "sources", "accounts", "push", "events", "erasure", "overview"];
 
 /// Imports against that order, as file and imported folder. Every request has a caller, which `accounts` identifies,
 /// and errors of pages are rendered as pages.

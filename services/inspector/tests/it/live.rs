@@ -5,7 +5,7 @@ use hooks_core::service::Running as _;
 use hooks_testkit::http::{RawConnection, request};
 use std::time::Duration;
 
-async fn listen(app: &TestApp, browser: &Browser, path: &str) -> RawConnection {
+pub async fn listen(app: &TestApp, browser: &Browser, path: &str) -> RawConnection {
     listen_again(app, browser, path, &[]).await
 }
 
@@ -51,7 +51,7 @@ async fn told(connection: &mut RawConnection, last: i64) -> (Vec<String>, String
 }
 
 /// The next message that is not a comment, if one arrives in time.
-async fn message(connection: &mut RawConnection, patience: Duration) -> Option<String> {
+pub async fn message(connection: &mut RawConnection, patience: Duration) -> Option<String> {
     let next = async {
         loop {
             let chunk = connection.recv_chunk().await.expect("a chunk");

@@ -4,6 +4,7 @@ use crate::test_app::{As, Browser, PASSWORD, Stored, TestApp};
 use hooks_core::event::encode_headers;
 use hooks_inspector::statements;
 use serde_json::{Value, json};
+use std::collections::BTreeSet;
 
 const LOOPBACK: &str = "push: {allow_destinations: [loopback]}";
 
@@ -171,8 +172,8 @@ async fn login_page_explains_setup_until_an_account_exists() {
 async fn assets_are_immutable_under_their_content_hash() {
     let app = TestApp::open().await;
     let page = app.get(As::Nobody, "/login").await.text();
-    let named: Vec<&str> = page.split('"').filter(|part| part.starts_with("/assets/")).collect();
-    assert_eq!(named.len(), 6, "{named:?}");
+    let named: BTreeSet<&str> = page.split('"').filter(|part| part.starts_with("/assets/")).collect();
+    assert_eq!(named.len(), 8, "{named:?}");
     for path in &named {
         let asset = app.get(As::Nobody, path).await;
         assert_eq!(asset.status, 200, "{path}");

@@ -1,11 +1,14 @@
 //! Tests the first page: the next steps before the first event, then what needs attention.
 
+use crate::event_pages::{assert_order, page_text};
 use crate::test_app::{As, Browser, Stored, TestApp};
 use hooks_core::Secret;
 use hooks_core::dev::{Dev, SignInLinks};
 use hooks_inspector::app::Dependencies;
 use hooks_testkit::db::TestDb;
 use std::path::Path;
+use time::OffsetDateTime;
+use time::format_description::well_known::Rfc3339;
 
 const LOOPBACK: &str = "push: {allow_destinations: [loopback]}";
 const EVENT: Stored<'_> = Stored { id: None, kind: None, headers: &[], body: b"{}" };
@@ -167,4 +170,159 @@ async fn failing_outbox_and_recovery_need_an_administrators_attention() {
         assert!(page.contains(text), "{text}: {page}");
     }
     assert!(!overview(&app, &mem).await.contains("attention"));
+}
+
+/// Creates the subscriptions `SOURCE-1` to `SOURCE-count` for each source that `sources` selects.
+async fn subscribe_all(app: &TestApp, sources: &str, count: i32, state: &str) {
+    let sql = format!(
+        "with added as (
+             insert into push_subscriptions (id, name, source, url, secret, created_by)
+             select 'sub_' || source || n, source || '-' || n, source, 'https://receiver.example/', '', 'ada'
+             from ({sources}) as chosen (source), generate_series(1, $1) n
+             returning id, source)
+         insert into subscription_cursors (subscription_id, source, cursor, state) select id, source, 1, $2 from added"
+    );
+    app.db.execute(&sql, &[&count, &state]).await;
+}
+
+/// Records a delivery of the first event of a source to its first subscription, with these attempts.
+async fn attempt(app: &TestApp, source: &str, outcomes: &[&str], age: &str) {
+    let sql = "with delivery as (
+             insert into deliveries (id, subscription_id, source, sequence, received_at, state, completed_at, next_attempt_at)
+             values ('dlv_' || $1, 'sub_' || $1 || '1', $1, 1, now(), 'delivered', now(), now()) returning id)
+         insert into attempts (delivery_id, number, claim_token, started_at, duration_ms, outcome, url, worker, late)
+         select id, number, gen_random_uuid(), now() - $3::text::interval, 5, outcome, 'https://receiver.example/', 'w', false
+         from delivery, unnest($2::text[]) with ordinality as given (outcome, number)";
+    app.db.execute(sql, &[&source, &outcomes, &age]).await;
+}
+
+#[tokio::test]
+async fn success_rate_and_routes_cover_only_the_callers_sources() {
+    let app = TestApp::open().await;
+    let ada = app.user("admin", "ada@example.com", &[]).await;
+    let mem = app.user("member", "mem@example.com", &["alpha"]).await;
+    app.store("alpha", "10 minutes", &[EVENT]).await;
+    app.store("beta", "5 minutes", &[EVENT]).await;
+    subscribe_all(&app, "values ('alpha'), ('beta')", 2, "active").await;
+    let text = async |caller: &Browser, path: &str| page_text(&app.get(As::Browser(caller), path).await);
+    let unused = text(&ada, "/push/sub_alpha1").await;
+    assert!(unused.contains("no recent attempts") && !unused.contains("95% within"), "{unused}");
+    attempt(&app, "alpha", &["timeout", "succeeded"], "1 minute").await;
+    attempt(&app, "beta", &["succeeded"], "3 hours").await;
+    assert!(text(&ada, "/push/sub_alpha1").await.contains("95% within 5 ms"));
+    app.db
+        .execute("update subscription_cursors set state = 'paused' where subscription_id = 'sub_alpha2'", &[])
+        .await;
+    assert_order(&text(&ada, "/").await, &["50%", "Success rate", "of 2 recent attempts"]);
+    assert_order(
+        &text(&ada, "/?span=day").await,
+        &[
+            "67%",
+            "of 3 recent attempts",
+            "Routes",
+            "alpha-2",
+            "Paused",
+            "alpha-1",
+            "Up to date",
+            "beta-1",
+            "beta-2",
+        ],
+    );
+    let page = text(&mem, "/?span=day").await;
+    assert_order(&page, &["50%", "Routes", "1 event in the last day", "alpha-2", "alpha-1"]);
+    assert!(!page.contains("beta"), "{page}");
+}
+
+/// Each source has ten subscriptions. `HOOKS_TEST_SOURCES=1000` gives the full size.
+#[tokio::test]
+async fn page_stays_short_and_counts_every_problem_with_many_sources() {
+    let app = TestApp::open().await;
+    let ada = app.user("admin", "ada@example.com", &[]).await;
+    app.store("alpha", "10 minutes", &[EVENT]).await;
+    run(&app, "push-worker", "1 hour", "0 s").await;
+    let sql = "insert into source_heads (source, last_sequence) select 'many' || n, 0 from generate_series(1, $1) n";
+    let sources: i32 =
+        std::env::var("HOOKS_TEST_SOURCES").map_or(100, |text| text.parse().expect("a number"));
+    app.db.execute(sql, &[&sources]).await;
+    subscribe_all(&app, "select source from source_heads where source like 'many%'", 10, "active").await;
+    for sql in [
+        "update subscription_cursors set state = 'disabled' where source like 'many9_'",
+        "update subscription_cursors set state = 'paused' where source = 'many5'",
+        "analyze push_subscriptions, subscription_cursors, source_heads",
+    ] {
+        app.db.execute(sql, &[]).await;
+    }
+    let page = app.get(As::Browser(&ada), "/").await;
+    assert!(page.text().len() < 50_000, "{} bytes", page.text().len());
+    assert_order(
+        &page_text(&page),
+        &[
+            "100 things need attention",
+            "and 95 more",
+            "Routes",
+            "many97-1",
+            "6 more subscriptions",
+            "Showing 8 of",
+        ],
+    );
+    let list = page_text(&app.get(As::Browser(&ada), "/push?source=many5").await);
+    assert!(list.contains("many5-10") && !list.contains("many90"), "{list}");
+}
+
+/// The time that the first plot of a page covers, in minutes.
+fn plotted_minutes(page: &str) -> i64 {
+    let labels = page.split("class=\"x\"").nth(1).expect("a plot");
+    let times = labels.split("datetime=\"").skip(1).take(4).filter_map(|rest| rest.split('"').next());
+    let times: Vec<_> = times.map(|text| OffsetDateTime::parse(text, &Rfc3339).expect("a time")).collect();
+    ((times[3] - times[0]).as_seconds_f64() / 60.0).round() as i64
+}
+
+#[tokio::test]
+async fn plots_cover_the_chosen_period_or_begin_with_the_first_sample() {
+    let app = TestApp::open().await;
+    let ada = app.user("admin", "ada@example.com", &[]).await;
+    let mem = app.user("member", "mem@example.com", &["alpha"]).await;
+    app.store("alpha", "3 days", &[EVENT; 3]).await;
+    // Alpha receives 2 events per minute, and all sources 5. The backlog has one peak of a minute.
+    let history = "insert into samples (series, subject, at, value)
+         select series, subject, date_trunc('minute', now()) - n * interval '1 minute',
+             case subject when 'alpha' then -2 * n when 'sequence' then -5 * n else (n = 2001)::int * 77 end
+         from generate_series(1, $1) n,
+             (values ('sequence', 'alpha'), ('total', 'sequence'), ('total', 'pending')) as kinds (series, subject)
+         where n > 5
+         on conflict do nothing";
+    app.db.execute(history, &[&20]).await;
+    let page = async |caller: &Browser, path: &str| app.get(As::Browser(caller), path).await.text();
+    for path in ["/", "/?span=week", "/sources/alpha"] {
+        let minutes = plotted_minutes(&page(&ada, path).await);
+        assert!((20..30).contains(&minutes), "{path}: {minutes}");
+    }
+    let week = page_text(&app.get(As::Browser(&ada), "/?span=week").await);
+    assert!(week.contains("3 events in the last week"), "{week}");
+    app.db.execute(history, &[&11_000]).await;
+    for (span, expected) in [("hour", 60), ("day", 1_440), ("week", 10_080)] {
+        let minutes = plotted_minutes(&page(&mem, &format!("/?span={span}")).await);
+        assert!((expected - 1..=expected).contains(&minutes), "{span}: {minutes}");
+    }
+    assert!(page(&ada, "/?span=week").await.contains("Pending deliveries: max 77"));
+    for (caller, rate) in [(&ada, 5.0), (&mem, 2.0)] {
+        let overview = app.get(As::Browser(caller), "/api/overview?span=week").await.json();
+        let points = overview["ingest_rate"].as_array().expect("a list");
+        assert!((170..=180).contains(&points.len()) && points[0]["value"] == rate, "{overview}");
+    }
+}
+
+#[tokio::test]
+async fn messages_show_code_instead_of_backticks() {
+    let app = TestApp::open().await;
+    let ada = app.user("admin", "ada@example.com", &[]).await;
+    app.store("alpha", "10 minutes", &[EVENT]).await;
+    reject(&app, "alpha", "1 minute").await;
+    app.db
+        .execute("update rejected_requests set verdict = 'ip_denied', reasons = '{not in `allow`}'", &[])
+        .await;
+    for path in ["/", "/rejected", "/sources/alpha", "/sources/alpha/rejected/1", "/events?last=allow"] {
+        let page = app.get(As::Browser(&ada), path).await.text();
+        assert!(page.contains("<code>allow</code>") && !page.contains('`'), "{path}: {page}");
+    }
 }

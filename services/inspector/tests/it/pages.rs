@@ -41,6 +41,8 @@ async fn every_page_opens_for_an_administrator_and_is_well_formed() {
     let paths = [
         "/",
         "/?span=day",
+        "/?span=week",
+        "/help",
         "/events",
         "/events?q=a%3D1",
         "/events?q=%3D",

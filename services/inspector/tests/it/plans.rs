@@ -43,10 +43,14 @@ async fn each_statement_on_the_log_reads_one_day() {
         ("events::LIST", format!("array['alpha'], array[0], array[3], {today}, {tomorrow}, 50")),
         ("events::SEARCH", format!("array['alpha'], array[3], {today}, {tomorrow}, 50, true, 1000")),
         ("events::SHOW", format!("'alpha', 1, {today}, {tomorrow}, 1000")),
+        ("erased::SHOW", format!("'alpha', 1, {today}, {tomorrow}")),
         ("events::BODY", format!("'alpha', 1, {today}, {tomorrow}")),
         ("events::NEWEST", format!("'alpha', 4, {today}, {tomorrow}, 50, 1000")),
         ("events::AFTER", format!("'alpha', 1, 50, {today}, {tomorrow}")),
+        ("store::CONTENTS", format!("'alpha', 1, {today}, {tomorrow}, 50, 1000")),
+        ("store::INTACT", format!("'alpha', 1, {today}, {tomorrow}")),
         ("sources::YOUNG", format!("array['alpha'], {today}, {tomorrow}, {today}")),
+        ("summaries::READ", format!("array['alpha'], array[3], array[true], {today}, {tomorrow}, 1000")),
         ("index::PAGE", format!("'alpha', 1, {today}, {tomorrow}, 50, 1000")),
     ];
     // The push-worker's growth test checks the plans of operators' actions.

@@ -110,8 +110,8 @@ async fn filter_is_tried_before_it_is_saved() {
     let text = page.text();
     for part in [
         "2 of the last 5 events match.",
-        "#5",
-        "#2",
+        ">alpha/5",
+        ">alpha/2",
         "body.amount: {&quot;$gte&quot;:8}",
         "value=\"amount&gt;=8\"",
     ] {
@@ -185,7 +185,7 @@ async fn audit_log_names_people_and_targets() {
     for sentence in [
         "Somebody paused shop",
         "Somebody created the subscription shop",
-        "Somebody replayed alpha #1 to its listeners",
+        "Somebody replayed alpha/1 to its listeners",
         "failed to sign in as eve@example.com",
         "Somebody signed in",
     ] {

@@ -59,7 +59,12 @@ impl Client {
         let url = config.policy.check_url(&self.settings.token_url).map_err(ResolveError::Blocked)?;
         let resolving = config.policy.resolve(&url, &context.dependencies.resolver);
         let addresses = timeout_at(deadline, resolving).await.map_err(|_| TokenError::Timeout)??;
-        let outgoing = Outgoing { request: self.request(request_target(&url)), url, tls: self.tls.clone() };
+        let outgoing = Outgoing {
+            request: self.request(request_target(&url)),
+            url,
+            tls: self.tls.clone(),
+            clearance: None,
+        };
         self.read(&config.sender.send(outgoing, addresses, deadline, &context.cut).await?)
     }
 

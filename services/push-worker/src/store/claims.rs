@@ -371,6 +371,11 @@ pub async fn cancel(connection: &Connection, ids: &[String], tokens: &[Uuid]) ->
     Ok(connection.rows(CANCEL, &[&ids, &tokens]).await?.len())
 }
 
+/// Cancels deliveries whose events were erased.
+pub async fn cancel_erased(connection: &Connection, ids: &[String], tokens: &[Uuid]) -> Result<(), Error> {
+    connection.run(CANCEL_ERASED, &[&ids, &tokens]).await.map(drop)
+}
+
 /// Returns the claims of an interrupted commit. Waits until it has either succeeded or failed.
 pub async fn give_back_unknown(
     connection: &Connection,

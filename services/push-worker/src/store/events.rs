@@ -16,6 +16,16 @@ pub struct Fetched {
     pub verified_scheme: Option<i64>,
     /// The size of the body if it is too large and must be loaded separately.
     pub missing: Option<i32>,
+    /// An erased event has no content and must not be sent (L19).
+    pub is_erased: bool,
+}
+
+/// A body that was loaded separately.
+#[derive(Debug, FromRow)]
+pub struct LargeBody {
+    #[from_row(from = "Vec<u8>")]
+    pub body: Bytes,
+    pub is_erased: bool,
 }
 
 /// Loads the event of each claim once, without bodies that are larger than `inline` bytes.
@@ -45,9 +55,14 @@ fn ranges<'a>(events: &[(&'a str, i64)]) -> (Vec<&'a str>, Vec<i64>, Vec<i64>) {
 }
 
 /// Loads a large body. Returns None if the event no longer exists.
-pub async fn fetch_body(connection: &Connection, claim: &Claimed) -> Result<Option<Bytes>, Error> {
+pub async fn fetch_body(connection: &Connection, claim: &Claimed) -> Result<Option<LargeBody>, Error> {
     let row = connection.row(FETCH_BODY, &[&claim.source, &claim.sequence, &claim.received_at]).await?;
-    Ok(row.map(|row| Bytes::from(row.get::<_, Vec<u8>>("body"))))
+    row.as_ref().map(LargeBody::try_from_row).transpose()
+}
+
+/// Whether an event was erased.
+pub async fn is_erased(connection: &Connection, source: &str, sequence: i64) -> Result<bool, Error> {
+    Ok(connection.row(IS_ERASED, &[&source, &sequence]).await?.is_some())
 }
 
 #[cfg(test)]

@@ -6,9 +6,9 @@
 -- and tokens, one per row. $8 lease in seconds. $9 worker. $10 UTC day. $11, $12 its start and end, as values, so that the server
 -- neither plans nor locks other partitions.
 --
--- Sequences have gaps, so this only considers existing events. If the day has no more events, the cursor moves to just
--- before the next day or, if there is none, to the head. This skips no event, because a snapshot that shows a head also
--- shows all events up to it.
+-- Sequences have gaps, so this only considers existing events, and passes erased ones (L19). If the day has no more
+-- events, the cursor moves to just before the next day or, if there is none, to the head. This skips no event,
+-- because a snapshot that shows a head also shows all events up to it.
 --
 -- All leases of a transaction end at the same time, so that they share one entry of `deliveries_due`, and claims skip few dead
 -- ones. No step searches the rows of another, because that would grow with the square of the number of subscriptions.
@@ -34,6 +34,7 @@ with found as materialized (
             select e.sequence, e.received_at
             from {events} e
             where e.source = r.source and e.sequence > r.cursor and e.received_at >= $11 and e.received_at < $12
+                and e.erased_at is null
             order by e.sequence
             limit r.capacity
         ) next

@@ -9,10 +9,10 @@ mod testing;
 
 pub use claims::{Claimed, Lease, Pick, Picked, Quota, Reclaimed, StoredDefinition, Take, Taken};
 pub use claims::{
-    cancel, confirm, disable_unusable, fail_unsent, give_back, give_back_unknown, pick, reclaim, take,
-    with_work,
+    cancel, cancel_erased, confirm, disable_unusable, fail_unsent, give_back, give_back_unknown, pick,
+    reclaim, take, with_work,
 };
-pub use events::{Fetched, fetch_body, fetch_events};
+pub use events::{Fetched, LargeBody, fetch_body, fetch_events, is_erased};
 pub use filters::{
     Candidate, Page, PageLimit, Passed, Passing, Waiting, filtered, filters, has_filters, next_events,
     pass_events,
@@ -49,7 +49,9 @@ hooks_core::statements! {
     /// Which of the subscriptions $1 are active. Runs after a claim was committed, right before sending (L8).
     CONFIRM = "select subscription_id from hooks_relay.subscription_cursors
          where subscription_id = any($1) and state = 'active'";
-    FETCH_BODY = "select body from hooks_relay.events where source = $1 and sequence = $2 and received_at = $3";
+    FETCH_BODY = "select body, erased_at is not null as is_erased from hooks_relay.events
+         where source = $1 and sequence = $2 and received_at = $3";
+    IS_ERASED = "select from hooks_relay.erased_events where source = $1 and sequence = $2";
     FILTERED = include_str!("filtered.sql");
     HAS_FILTERS = "select from hooks_relay.subscription_cursors where filter_id is not null limit 1";
     /// The filters of the subscriptions $1.
@@ -72,6 +74,7 @@ hooks_core::statements! {
     RECORD_OWNED = include_str!("record_owned.sql");
     GIVE_BACK = include_str!("give_back.sql");
     CANCEL = include_str!("cancel.sql");
+    CANCEL_ERASED = include_str!("cancel_erased.sql");
     LOCK_CURSORS = include_str!("lock_cursors.sql");
     GIVE_BACK_UNKNOWN = include_str!("give_back_unknown.sql");
     /// Marks deliveries as failed whose event no longer exists. Records no attempt, because no request was sent.

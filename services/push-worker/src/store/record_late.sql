@@ -10,7 +10,8 @@
 -- The owner is the worker whose token the row has; nothing else matters. An attempt with another token is recorded as
 -- late and only changes `attempts`. A result that does not count as an attempt has number 0, and its error is stored
 -- with the delivery. Returns one row per result, except for deliveries that no longer exist. `again` marks attempts that
--- an earlier, interrupted commit had recorded already.
+-- an earlier, interrupted commit had recorded already. Response and error can quote the event, so they are not stored
+-- if it was erased (L19).
 with given as materialized (
     select *
     from unnest($2::text[], $3::uuid[], $4::float8[], $5::int[], $6::text[], $7::int[], $8::text[], $9::text[],
@@ -25,7 +26,7 @@ known as materialized (
     join hooks_relay.attempts a on a.delivery_id = g.id and a.claim_token = g.token
 ),
 numbered as materialized (
-    select g.*, clock_timestamp() - g.age * interval '1 millisecond' as ended_at,
+    select g.*, clock_timestamp() - g.age * interval '1 millisecond' as ended_at, d.erased,
         d.claim_token is not null and d.claim_token = g.token as owner,
         case when g.sent then d.attempts + row_number() over (partition by g.id, g.sent order by g.age desc, g.token)
             else 0 end as number
@@ -38,7 +39,8 @@ written as (
         url, worker,
         late, response, signature, error_kind)
     select n.id, n.number, n.token, n.ended_at - n.duration * interval '1 millisecond', n.duration, n.outcome, n.status,
-        n.error, n.url, $16, not n.owner, n.response, n.signature, n.error_kind
+        case when not n.erased then n.error end, n.url, $16, not n.owner, case when not n.erased then n.response end,
+        n.signature, n.error_kind
     from numbered n
     where n.sent
 ),
@@ -65,6 +67,6 @@ moved as (
     left join numbered o on o.id = c.id and o.owner
     where d.id = c.id
 )
-select id, token, number::int as number, owner, false as again from numbered
+select id, token, number::int as number, owner, false as again, erased as is_erased from numbered
 union all
-select id, token, number, not late, true from known
+select id, token, number, not late, true, false from known

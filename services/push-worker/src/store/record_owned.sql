@@ -42,4 +42,4 @@ written as (
     from moved
     where sent
 )
-select id, token, number, true as owner, false as again from moved
+select id, token, number, true as owner, false as again, false as is_erased from moved

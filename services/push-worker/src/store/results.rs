@@ -43,6 +43,8 @@ pub struct Recorded {
     pub owner: bool,
     /// Whether an earlier, interrupted commit had recorded it already.
     pub again: bool,
+    /// Whether the event was erased during the attempt, which has ended the claim.
+    pub is_erased: bool,
 }
 
 /// Records a batch and adds the results to `done`. Leaves out what is in `done` already, so that the call can be repeated

@@ -13,7 +13,7 @@ use hooks_testkit::until;
 use serde_json::{Value, json};
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-async fn subscribe(rig: &Rig, name: &str, url: &str, settings: Value) -> SubscriptionId {
+pub async fn subscribe(rig: &Rig, name: &str, url: &str, settings: Value) -> SubscriptionId {
     let mut new = NewSubscription::new(name, SOURCE, url);
     new.settings = new.settings.with(settings.as_object().expect("an object")).expect("valid settings");
     rig.subscribe_with(new).await
@@ -30,7 +30,7 @@ async fn test_request(rig: &Rig, subscription: &SubscriptionId) -> SubscriptionT
     .await
 }
 
-async fn delivered(rig: &Rig, count: i64) {
+pub async fn delivered(rig: &Rig, count: i64) {
     until(TIMEOUT, &format!("{count} deliveries"), async || rig.count("delivered").await == count).await;
 }
 
@@ -39,7 +39,7 @@ async fn unsent_reason(rig: &Rig, subscription: &SubscriptionId) -> String {
     rig.db.query_one("select unsent_reason from deliveries where id = $1", &[&id]).await.get(0)
 }
 
-fn oauth2(token_url: &str) -> Value {
+pub fn oauth2(token_url: &str) -> Value {
     json!({"token_url": token_url, "client_id": "my id", "client_secret": "a+b%c:d"})
 }
 

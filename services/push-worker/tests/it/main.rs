@@ -3,6 +3,7 @@
 mod claims;
 mod credentials;
 mod destinations;
+mod erased;
 mod fencing;
 mod filters;
 mod growth;

@@ -17,8 +17,10 @@ pub struct Entry {
     pub received_at: OffsetDateTime,
     pub provider_timestamp: Option<OffsetDateTime>,
     pub delivery_id: Box<str>,
-    /// Empty if the event was read as stale.
+    /// Empty if the event was erased, or read as stale.
     pub message: Bytes,
+    /// Listeners move their cursor past it and send nothing.
+    pub is_erased: bool,
     /// Filters must not check the event on a thread that serves clients.
     pub is_large: bool,
     pub verdicts: Verdicts,
@@ -29,25 +31,27 @@ const OVERHEAD: usize = size_of::<Entry>() + 64;
 
 impl Entry {
     pub fn from_row(row: &PageRow) -> Arc<Self> {
-        let message = if row.stale { Bytes::new() } else { frame::message(&row.stored, Sending::InOrder) };
-        Self::new(&row.stored, message)
+        let is_sent = !row.stale && !row.is_erased;
+        let message = if is_sent { frame::message(&row.stored, Sending::InOrder) } else { Bytes::new() };
+        Arc::new(Self { is_erased: row.is_erased, ..Self::new(&row.stored, message) })
     }
 
     pub fn replay(stored: &Stored) -> Arc<Self> {
-        Self::new(stored, frame::message(stored, Sending::Replay))
+        Arc::new(Self::new(stored, frame::message(stored, Sending::Replay)))
     }
 
-    fn new(stored: &Stored, message: Bytes) -> Arc<Self> {
+    fn new(stored: &Stored, message: Bytes) -> Self {
         let event = &stored.event;
-        Arc::new(Self {
+        Self {
             sequence: event.sequence,
             received_at: event.received_at,
             provider_timestamp: event.provider_timestamp,
             delivery_id: event.delivery_id().into(),
             is_large: is_large(stored.body_bytes, &event.headers, message.len()),
             message,
+            is_erased: false,
             verdicts: Verdicts::default(),
-        })
+        }
     }
 
     /// Approximate memory in bytes.

@@ -140,14 +140,29 @@ impl Feed {
 
     /// Drops all events in memory, because a failover or a restore may have lost them. The feeder loads the ring again.
     pub fn reset(&self, head: Head) {
-        *self.ring.write() = None;
-        let mut replays = self.replays.lock();
-        *replays = Replays { first: replays.first + replays.entries.len() as u64, ..Replays::default() };
-        self.resets.fetch_add(1, Ordering::SeqCst);
+        self.drop_events();
         self.head.send_replace(head);
     }
 
-    /// How often [`Feed::reset`] was called. What was read before a change must be read again.
+    /// Drops all events in memory, because some may have been erased. The feeder loads the ring again.
+    pub(super) fn reload(&self) {
+        self.drop_events();
+        self.head.send_modify(|_| {});
+    }
+
+    fn drop_events(&self) {
+        // Counting under both locks keeps `load` and `add_replay` from storing what was read before.
+        let (mut ring, mut replays) = (self.ring.write(), self.replays.lock());
+        *ring = None;
+        *replays = Replays { first: replays.first + replays.entries.len() as u64, ..Replays::default() };
+        self.resets.fetch_add(1, Ordering::SeqCst);
+    }
+
+    pub(super) fn wake_listeners(&self) {
+        self.wake.send_replace(());
+    }
+
+    /// How often the events in memory were dropped. What was read before a change must be read again.
     pub fn resets(&self) -> u64 {
         self.resets.load(Ordering::SeqCst)
     }
@@ -165,11 +180,17 @@ impl Feed {
         self.wake.subscribe()
     }
 
-    pub(super) fn load(&self, base: i64, page: EntryPage) {
-        let ring = Ring::new(self.ring_limit, base, page);
-        self.metrics.ring_bytes.set(ring.weight() as i64);
-        *self.ring.write() = Some(ring);
+    /// Creates the ring. Returns false if [`Feed::resets`] has changed since `resets`, before the page was read.
+    pub(super) fn load(&self, resets: u64, base: i64, page: EntryPage) -> bool {
+        let mut ring = self.ring.write();
+        if resets != self.resets() {
+            return false;
+        }
+        let weight = ring.insert(Ring::new(self.ring_limit, base, page)).weight();
+        drop(ring);
+        self.metrics.ring_bytes.set(weight as i64);
         self.wake.send_replace(());
+        true
     }
 
     pub(super) fn extend(&self, page: EntryPage) {
@@ -205,8 +226,12 @@ impl Feed {
         replays.first + replays.entries.len() as u64
     }
 
-    pub fn add_replay(&self, entry: Arc<Entry>) {
+    /// Returns false if [`Feed::resets`] has changed since `resets`, before the event was read.
+    pub(super) fn add_replay(&self, resets: u64, entry: Arc<Entry>) -> bool {
         let mut replays = self.replays.lock();
+        if resets != self.resets() {
+            return false;
+        }
         replays.bytes += entry.message.len();
         replays.entries.push_back(entry);
         while replays.entries.len() > MAX_REPLAYS || replays.bytes > MAX_REPLAY_BYTES {
@@ -216,6 +241,7 @@ impl Feed {
         }
         drop(replays);
         self.wake.send_replace(());
+        true
     }
 
     /// The replay with this number, or the oldest one left if that was dropped. Also returns its number.

@@ -55,9 +55,8 @@ impl Feeder {
             let (resets, request) = (self.feed.resets(), self.request(0));
             let read = reader::newest(&connection, &request, self.first_bytes);
             if let Some((base, page)) = self.link.run(&connection, read).await
-                && resets == self.feed.resets()
+                && self.feed.load(resets, base, page)
             {
-                self.feed.load(base, page);
                 return;
             }
         }

@@ -2,6 +2,7 @@
 //! source that has listeners. The load on the database does not depend on the number of listeners.
 
 mod entry;
+mod erasures;
 mod feed;
 mod feeder;
 mod heads;
@@ -21,6 +22,7 @@ use crate::document::{self, document};
 use crate::metrics::{Counted, SubscribeMetrics};
 use crate::rules::Rules;
 use crate::store::{self, Database, Head};
+use erasures::ErasureCheck;
 use feeder::Feeder;
 use heads::HeadWatcher;
 use hooks_core::backoff::Reconnect;
@@ -66,6 +68,7 @@ pub struct Hub {
     shutdown: CancellationToken,
     replay_hint: Notify,
     replay_start: OnceCell<i64>,
+    erasure_check: RwLock<Option<ErasureCheck>>,
     /// Notified when tokens may have been revoked.
     pub token_hint: Notify,
 }
@@ -91,6 +94,7 @@ impl Hub {
             shutdown: shutdown.clone(),
             replay_hint: Notify::new(),
             replay_start: OnceCell::new(),
+            erasure_check: RwLock::default(),
             token_hint: Notify::new(),
             settings,
         });
@@ -111,7 +115,8 @@ impl Hub {
         };
         let replays = ReplayWatcher { hub: Arc::clone(&hub), listen: state, last: None };
         tokio::spawn(heads.run(shutdown.clone()));
-        tokio::spawn(replays.run(shutdown));
+        tokio::spawn(replays.run(shutdown.clone()));
+        tokio::spawn(shutdown.run_until_cancelled_owned(Arc::clone(&hub).watch_erasures()));
         hub
     }
 

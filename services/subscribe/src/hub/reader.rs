@@ -2,7 +2,7 @@
 
 use super::entry::{Entry, EntryPage};
 use crate::frame::MAX_INLINE_BODY_BYTES;
-use crate::store::{self, DayQuery, Head, PageRow};
+use crate::store::{self, DayQuery, Head};
 use hooks_core::day::Day;
 use hooks_core::db::Connection;
 use std::sync::Arc;
@@ -78,13 +78,12 @@ pub async fn newest(
     let day = Day::containing(head.received_at);
     let query = DayQuery { after: head.sequence, rows: FIRST_ROWS, bytes, ..day_query(request, day) };
     let rows = store::newest(connection, &query).await?;
-    let entries: Vec<_> =
-        rows.into_iter().map(|stored| Entry::from_row(&PageRow { stored, stale: false })).collect();
+    let entries: Vec<_> = rows.iter().map(Entry::from_row).collect();
     let base = entries.first().map_or(head.sequence, |first| first.sequence - 1);
     Ok((base, EntryPage { entries, through: head.sequence, gone: None }))
 }
 
-/// Reads an event to replay. None if it is no longer stored.
+/// Reads an event to replay. None if it is no longer stored, or was erased.
 pub async fn replay(
     connection: &Connection,
     source: &str,

@@ -52,16 +52,17 @@ impl ReplayWatcher {
     async fn publish(&self, connection: &Arc<Connection>, row: &ReplayRow) -> Option<()> {
         let feed = self.hub.feed(&row.source).filter(|feed| feed.is_active());
         let Some(feed) = feed else { return Some(()) };
-        let read = reader::replay(connection, &row.source, row.sequence, row.received_at);
-        match self.hub.link.run(connection, read).await? {
-            Some(entry) => {
-                feed.metrics.replays.inc();
-                feed.add_replay(entry);
-            }
-            None => {
+        loop {
+            let resets = feed.resets();
+            let read = reader::replay(connection, &row.source, row.sequence, row.received_at);
+            let Some(entry) = self.hub.link.run(connection, read).await? else {
                 log::warn!(source = row.source, seq = row.sequence; "skipping a replay: the event is no longer stored");
+                return Some(());
+            };
+            if feed.add_replay(resets, entry) {
+                feed.metrics.replays.inc();
+                return Some(());
             }
         }
-        Some(())
     }
 }

@@ -1,21 +1,23 @@
-//! `GET /subscribe/{source}/events…`: lists and fetches stored events of any age.
+//! `GET /subscribe/{source}/events…`: lists, exports and fetches stored events of any age.
 
 use super::auth;
 use super::input::{EventPath, FilterHeader, Query, RequestContext, SourcePath};
-use super::output::{Download, OCTET_STREAM};
+use super::output::{Download, JsonLines, OCTET_STREAM};
 use crate::error::RequestError;
 use crate::frame::{self, MAX_INLINE_BODY_BYTES};
-use crate::search::search;
+use crate::search::{Conditions, Scan};
 use crate::store::{self, Listed};
 use actix_web::HttpResponse;
 use actix_web::body::SizedStream;
 use actix_web::http::header;
 use actix_web::web::{Json, Path};
 use bytes::Bytes;
-use hooks_api::subscribe::{CountQuery, EventCount, EventDetail, EventQuery, EventSummary};
+use hooks_api::subscribe::{CountQuery, EventCount, EventDetail, EventQuery, EventSummary, Order};
 use hooks_api::{Page, Timestamp};
 use hooks_core::db::PooledConnection;
 use hooks_core::duplicates;
+use hooks_core::export::{self, Endings};
+use hooks_filter::EventSearch;
 use hooks_verify::Locations;
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -36,20 +38,65 @@ pub(super) async fn list(
 ) -> Result<Json<Page<EventSummary>>, RequestError> {
     let source = authorize_source(&context, &path.source).await?;
     let query = query?;
-    let filter = filter.compile(query.filter.as_deref())?;
-    let conditions = query.clone();
+    let (conditions, scanned) = (conditions(&query, &filter)?, query.clone());
     let read = async move |connection: Arc<PooledConnection>| {
-        let page = search(&connection, &source, &conditions, filter.as_ref()).await?;
-        Ok((page, store::locations(&connection, &source).await?))
+        let locations = Arc::new(store::locations(&connection, &source).await?);
+        let scan = Scan { connection: &connection, source: &source, query: &scanned, conditions, locations };
+        Ok((scan.list().await?, scan.locations))
     };
     let (page, locations) = context.service.database.read(read).await?;
-    let next = page.next_cursor.map(|sequence| {
-        // Every member of the query is a single value, so this cannot fail.
-        let parameters = serde_html_form::to_string(query.continue_after(sequence)).unwrap_or_default();
-        format!("/subscribe/{}/events?{parameters}", path.source)
-    });
+    let next = page.next_cursor.map(|sequence| next_link(&path.source, "events", &query, sequence));
     let items = page.events.into_iter().map(|listed| summary(listed, &locations)).collect();
     Ok(Json(Page { items, next }))
+}
+
+/// Each page is a complete export of its own, and has a `Content-Length`.
+pub(super) async fn export(
+    context: RequestContext,
+    path: Path<SourcePath>,
+    Query(query): Query<EventQuery>,
+    filter: FilterHeader,
+) -> Result<JsonLines, RequestError> {
+    let source = authorize_source(&context, &path.source).await?;
+    let mut query = query?;
+    query.order.get_or_insert(Order::OldestFirst);
+    let (conditions, scanned) = (conditions(&query, &filter)?, query.clone());
+    let permit = download_permit(&context).await?;
+    let read = async move |connection: Arc<PooledConnection>| {
+        let locations = Arc::new(store::locations(&connection, &source).await?);
+        let scan = Scan { connection: &connection, source: &source, query: &scanned, conditions, locations };
+        scan.export().await
+    };
+    let page = context.service.database.read(read).await?;
+    let (mut lines, mut endings) = (Vec::new(), Endings::default());
+    for line in page.found {
+        lines.extend(endings.before_line());
+        lines.extend(line);
+    }
+    lines.extend(endings.finish());
+    let mut response = HttpResponse::Ok();
+    response.content_type(export::MEDIA_TYPE).insert_header((header::X_CONTENT_TYPE_OPTIONS, "nosniff"));
+    if let Some(sequence) = page.next_cursor {
+        let next = next_link(&path.source, "export", &query, sequence);
+        response.insert_header((header::LINK, format!("<{next}>; rel=\"next\"")));
+    }
+    Ok(JsonLines(response.body(SizedStream::new(lines.len() as u64, chunks(lines.into(), permit)))))
+}
+
+fn conditions(query: &EventQuery, header: &FilterHeader) -> Result<Arc<Conditions>, RequestError> {
+    let search = EventSearch::parse(query.q.as_deref().unwrap_or_default())?;
+    Ok(Arc::new(Conditions { filter: header.compile(query.filter.as_deref())?, search }))
+}
+
+fn next_link(source: &str, route: &str, query: &EventQuery, sequence: i64) -> String {
+    // Every member of the query is a single value, so this cannot fail.
+    let parameters = serde_html_form::to_string(query.continue_after(sequence)).unwrap_or_default();
+    format!("/subscribe/{source}/{route}?{parameters}")
+}
+
+async fn download_permit(context: &RequestContext) -> Result<OwnedSemaphorePermit, RequestError> {
+    let permit = timeout(DOWNLOAD_WAIT, Arc::clone(&context.service.downloads).acquire_owned()).await;
+    permit.ok().and_then(Result::ok).ok_or(RequestError::Exhausted)
 }
 
 fn summary(listed: Listed, locations: &Locations) -> EventSummary {
@@ -87,7 +134,7 @@ pub(super) async fn show(
 ) -> Result<Json<EventDetail>, RequestError> {
     let source = authorize_source(&context, &path.source).await?;
     let sequence = path.sequence()?;
-    let (stored, push, duplicates) = context
+    let found = context
         .service
         .database
         .read(async move |connection| {
@@ -99,19 +146,15 @@ pub(super) async fn show(
             let duplicates = duplicates::for_event(&connection, &source, sequence).await?;
             Ok(stored.map(|stored| (stored, push, duplicates)))
         })
-        .await?
-        .ok_or(RequestError::UnknownEvent)?;
+        .await?;
+    let Some((stored, push, duplicates)) = found else { return Err(missing(&context, &path).await?) };
     Ok(Json(EventDetail { event: frame::fetched(&stored), push, duplicates }))
 }
 
 pub(super) async fn body(context: RequestContext, path: Path<EventPath>) -> Result<Download, RequestError> {
     let source = authorize_source(&context, &path.source).await?;
     let (service, sequence) = (&context.service, path.sequence()?);
-    let permit = timeout(DOWNLOAD_WAIT, Arc::clone(&service.downloads).acquire_owned())
-        .await
-        .ok()
-        .and_then(Result::ok)
-        .ok_or(RequestError::Exhausted)?;
+    let permit = download_permit(&context).await?;
     let name = format!("attachment; filename=\"{source}-{sequence}\"");
     let body = service
         .database
@@ -121,8 +164,8 @@ pub(super) async fn body(context: RequestContext, path: Path<EventPath>) -> Resu
             };
             store::body(&connection, &source, sequence, day).await
         })
-        .await?
-        .ok_or(RequestError::UnknownEvent)?;
+        .await?;
+    let Some(body) = body else { return Err(missing(&context, &path).await?) };
     let length = body.len() as u64;
     let response = HttpResponse::Ok()
         .content_type(OCTET_STREAM)
@@ -130,6 +173,15 @@ pub(super) async fn body(context: RequestContext, path: Path<EventPath>) -> Resu
         .insert_header((header::X_CONTENT_TYPE_OPTIONS, "nosniff"))
         .body(SizedStream::new(length, chunks(Bytes::from(body), permit)));
     Ok(Download(response))
+}
+
+/// The reason why an event was not found.
+async fn missing(context: &RequestContext, path: &EventPath) -> Result<RequestError, RequestError> {
+    let (source, sequence) = (path.source.clone(), path.sequence()?);
+    let read =
+        async move |connection: Arc<PooledConnection>| store::is_erased(&connection, &source, sequence).await;
+    let is_erased = context.service.database.run(read).await?;
+    Ok(if is_erased { RequestError::ErasedEvent } else { RequestError::UnknownEvent })
 }
 
 /// Splits a body into chunks. Releases the permit after the last one was read.

@@ -39,14 +39,14 @@ pub struct Service {
     pub clock: Clock,
     pub settings: SubscribeSettings,
     pub used: TokenUse,
-    /// Limits concurrent body downloads, because each may use 25 MiB of memory.
+    /// Limits concurrent downloads of bodies and exports, because each may use 25 MiB of memory.
     pub downloads: Arc<Semaphore>,
     pub held_streams: HeldStreams,
     pub shutdown: CancellationToken,
 }
 
 /// The event routes.
-pub fn table() -> [Route; 6] {
+pub fn table() -> [Route; 7] {
     [
         Route::get("/subscribe", stream::subscribe_several, "streamSources").about(
             "Stream the events of several sources, or list the sources",
@@ -66,6 +66,11 @@ pub fn table() -> [Route; 6] {
         Route::get("/subscribe/{source}/events", events::list, "listEvents").about(
             "List stored events, newest first",
             "One request searches at most thirty days, so a page can be empty and still have a `next`.",
+        ),
+        Route::get("/subscribe/{source}/export", events::export, "exportEvents").about(
+            "Export stored events as JSON lines, oldest first",
+            "Each line has the headers and the exact body of an event. A response has one page, which can be \
+             empty. The header `Link` names the next one.",
         ),
         Route::get("/subscribe/{source}/events/{sequence}", events::show, "getEvent").about(
             "Show an event, its push deliveries and its duplicates",

@@ -57,6 +57,23 @@ impl Output for EventStream {
     }
 }
 
+/// One page of an export.
+pub struct JsonLines(pub HttpResponse);
+
+impl Responder for JsonLines {
+    type Body = BoxBody;
+
+    fn respond_to(self, _: &HttpRequest) -> HttpResponse {
+        self.0
+    }
+}
+
+impl Output for JsonLines {
+    fn describe(response: ResponseBuilder, _: &mut Schemas) -> ResponseBuilder {
+        response.content(hooks_core::export::MEDIA_TYPE, Content::new(Some(String::schema())))
+    }
+}
+
 /// A file of any content.
 pub struct Download(pub HttpResponse);
 

@@ -149,6 +149,7 @@ async fn open(context: &RequestContext, request: &StreamRequest) -> Result<Event
     // Without notices, the client's cursor would stay at the last event that matches.
     let notices = query.notices || filter.is_some();
     service.hub.replay_start().await?;
+    service.hub.check_erasures().await?;
     let socket = context.request.conn_data::<Arc<StreamSocket>>().ok_or(RequestError::Exhausted)?;
     let mut listeners = Vec::with_capacity(feeds.len());
     for (feed, start) in feeds.into_iter().zip(starts) {

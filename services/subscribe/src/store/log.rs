@@ -9,6 +9,7 @@ use hooks_verify::{Locations, is_proxy_header};
 use std::borrow::Cow;
 use time::OffsetDateTime;
 use tokio_postgres::{Error, Row};
+use uuid::Uuid;
 
 hooks_core::statements! {
     /// The newest sequence of each source in $1 (text[]), its arrival time, and whether this server is a standby: a
@@ -27,6 +28,8 @@ hooks_core::statements! {
     COUNT_AFTER = "select hooks_relay.count_after($1, $2) as count";
     /// The locations that the verifiers of source $1 have used.
     LOCATIONS = "select credentials, scheme_headers from hooks_relay.sources where name = $1";
+    ERASURE_REVISION = "select change_id from hooks_relay.erasure_revision";
+    IS_ERASED = "select from hooks_relay.erased_events where source = $1 and sequence = $2";
     PAGE = include_str!("page.sql");
     NEWEST = include_str!("newest.sql");
     /// The event with sequence $2 of source $1, which arrived in [$3, $4). Omits a body above $5 bytes.
@@ -38,12 +41,12 @@ hooks_core::statements! {
                 (select credentials from hooks_relay.sources where name = $1),
                     (select scheme_headers from hooks_relay.sources where name = $1)
          from hooks_relay.events
-         where source = $1 and sequence = $2 and received_at >= $3 and received_at < $4";
+         where source = $1 and sequence = $2 and received_at >= $3 and received_at < $4 and erased_at is null";
     /// The body of the event with sequence $2 of source $1, which arrived in [$3, $4).
     BODY =
         "select body
          from hooks_relay.events
-         where source = $1 and sequence = $2 and received_at >= $3 and received_at < $4";
+         where source = $1 and sequence = $2 and received_at >= $3 and received_at < $4 and erased_at is null";
 }
 
 /// The newest sequence of a source and its arrival time.
@@ -91,6 +94,16 @@ pub async fn count_after(connection: &Connection, source: &str, after: i64) -> R
     connection.row(COUNT_AFTER, &[&source, &after]).await?.map_or(Ok(0), |row| row.try_get("count"))
 }
 
+/// A value that changes with every erasure.
+pub async fn erasure_revision(connection: &Connection) -> Result<Uuid, Error> {
+    connection.row(ERASURE_REVISION, &[]).await?.map_or(Ok(Uuid::nil()), |row| row.try_get("change_id"))
+}
+
+/// Whether an event was erased.
+pub async fn is_erased(connection: &Connection, source: &str, sequence: i64) -> Result<bool, Error> {
+    Ok(connection.row(IS_ERASED, &[&source, &sequence]).await?.is_some())
+}
+
 /// Where a source has or had its credentials.
 pub async fn locations(connection: &Connection, source: &str) -> Result<Locations, Error> {
     let Some(row) = connection.row(LOCATIONS, &[&source]).await? else { return Ok(Locations::default()) };
@@ -127,6 +140,8 @@ pub struct Stored {
 pub struct PageRow {
     pub stored: Stored,
     pub stale: bool,
+    /// Pages include erased events, because a missing number would look like retention.
+    pub is_erased: bool,
 }
 
 /// The next events after a cursor, oldest first.
@@ -146,11 +161,11 @@ pub async fn page(connection: &Connection, query: &DayQuery<'_>) -> Result<Vec<P
             ],
         )
         .await?;
-    rows.iter().map(|row| Ok(PageRow { stored: stored(row)?, stale: row.try_get("stale")? })).collect()
+    rows.iter().map(page_row).collect()
 }
 
 /// The newest events up to and including `query.after`, oldest first. Ignores `fresh_from`.
-pub async fn newest(connection: &Connection, query: &DayQuery<'_>) -> Result<Vec<Stored>, Error> {
+pub async fn newest(connection: &Connection, query: &DayQuery<'_>) -> Result<Vec<PageRow>, Error> {
     let rows = connection
         .rows(
             NEWEST,
@@ -165,10 +180,10 @@ pub async fn newest(connection: &Connection, query: &DayQuery<'_>) -> Result<Vec
             ],
         )
         .await?;
-    rows.iter().rev().map(stored).collect()
+    rows.iter().rev().map(page_row).collect()
 }
 
-/// One event of a known day. Omits a body above `max_body_bytes`.
+/// One event of a known day, unless it was erased. Omits a body above `max_body_bytes`.
 pub async fn event(
     connection: &Connection,
     source: &str,
@@ -180,7 +195,7 @@ pub async fn event(
     row.as_ref().map(stored).transpose()
 }
 
-/// The body of one event of a known day.
+/// The body of one event of a known day, unless it was erased.
 pub async fn body(
     connection: &Connection,
     source: &str,
@@ -204,4 +219,8 @@ fn stored(row: &Row) -> Result<Stored, Error> {
         names.filter(|name| is_proxy_header(name) && !locations.is_added_by_proxy(name, &event.headers));
     let scheme_headers = needed.map(|name| String::from_utf8_lossy(name).to_ascii_lowercase()).collect();
     Ok(Stored { event, body_bytes: row.try_get("body_bytes")?, scheme_headers })
+}
+
+fn page_row(row: &Row) -> Result<PageRow, Error> {
+    Ok(PageRow { stored: stored(row)?, stale: row.try_get("stale")?, is_erased: row.try_get("is_erased")? })
 }

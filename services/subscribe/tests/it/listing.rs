@@ -125,7 +125,7 @@ async fn invalid_parameters_are_rejected_by_name() {
         (
             "deliveryid=x",
             "invalid query: deliveryid: unknown field `deliveryid`, expected one of `after`, `before`, `from`, \
-             `until`, `delivery_id`, `type`, `where`, `limit`, `order`\n",
+             `until`, `delivery_id`, `type`, `where`, `q`, `limit`, `order`\n",
         ),
         ("from=yesterday", "invalid query: from: must be a time such as 2026-05-09T14:00:00Z\n"),
         ("type=a%00b", "invalid query: type: must not contain a NUL character\n"),

@@ -7,6 +7,7 @@ mod backfill;
 mod bodies;
 mod browsers;
 mod cutting;
+mod erased;
 mod filters;
 mod listing;
 mod managed;

@@ -163,3 +163,16 @@ async fn standby_of_another_cluster_is_not_used() {
     assert_eq!(sequences(&mut stream, 20).await, (1..=20).collect::<Vec<_>>());
     relay.wait_metric(IN_USE, |value| value == 0.0).await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn standby_that_lacks_an_erasure_is_not_read() {
+    let stage = Stage::start().await;
+    stage.append(20).await;
+    stage.until_used(20).await;
+    let replay = stage.standby.superuser_client("postgres").await;
+    replay.batch_execute("select pg_wal_replay_pause()").await.expect("pause the replay");
+    crate::erased::erase(&stage.relay, 2..=19).await;
+    assert_eq!(stage.relay.get("/subscribe/render/events/2/body").await.status, 410);
+    let mut stream = stage.relay.listen("/subscribe/render?since=0").await;
+    assert_eq!(sequences(&mut stream, 2).await, [1, 20]);
+}

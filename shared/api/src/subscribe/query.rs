@@ -15,8 +15,8 @@ text_enum! {
     }
 }
 
-/// The parameters of `GET /subscribe/{source}/events`. Unknown ones are rejected, because a misspelt condition would
-/// list all events.
+/// The parameters of `GET /subscribe/{source}/events` and `…/export`. Unknown ones are rejected, because a misspelt
+/// condition would list all events.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, IntoParams)]
 #[serde(default, deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
@@ -46,11 +46,14 @@ pub struct EventQuery {
     /// Only events that match this filter. A page can then be short or empty and still have a `next`
     #[serde(rename = "where", deserialize_with = "text")]
     pub filter: Option<String>,
-    /// Events per page [default: 50]
+    /// Only events that this search finds: like `where`, but it may contain bare values, which match in any field
+    #[serde(deserialize_with = "text")]
+    pub q: Option<String>,
+    /// Events per page [default: 50, in an export up to 1,000]
     #[serde(deserialize_with = "limit")]
     #[param(minimum = 1, maximum = 500)]
     pub limit: Option<i64>,
-    /// `desc` (the default) is newest first
+    /// `desc` is newest first [default: `desc`, in an export `asc`]
     #[serde(deserialize_with = "order")]
     #[param(inline)]
     pub order: Option<Order>,

@@ -11,7 +11,7 @@ pub struct Search(pub Vec<Term>);
 /// One part of a [`Search`].
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Term {
-    /// A word without an operator. A search can take it as an id; a filter cannot contain it.
+    /// A bare value, which has no operator. A search can contain it; a filter cannot.
     Word(String),
     /// A condition on a field, such as `body.amount>=1000`.
     Field {
@@ -160,7 +160,21 @@ impl<'a> Reader<'a> {
         OPERATORS.into_iter().find(|(spelling, _)| self.rest().starts_with(spelling))
     }
 
+    /// Reads a bare value in quotes. Reads nothing if the quotes belong to the name of a field.
+    fn quoted_word(&mut self) -> Option<String> {
+        let mut ahead = Reader { text: self.text, at: self.at };
+        let value = ahead.value("").ok().filter(|value| value.quoted)?;
+        ahead.skip_space();
+        ahead.operator().is_none().then(|| {
+            self.at = ahead.at;
+            value.text
+        })
+    }
+
     fn term(&mut self) -> Result<Term, SyntaxError> {
+        if let Some(word) = self.quoted_word() {
+            return Ok(Term::Word(word));
+        }
         let start = self.at;
         let name = self.name()?;
         let end = self.at;

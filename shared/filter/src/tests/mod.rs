@@ -1,6 +1,7 @@
 mod conditions;
 mod errors;
 mod events;
+mod search;
 mod short;
 
 use crate::{Document, Filter, Index};

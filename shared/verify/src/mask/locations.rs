@@ -1,6 +1,8 @@
 //! Which parts of a stored request are credentials, and which headers a proxy in front of the relay has added.
 
-use super::credentials::{credentials, is_sensitive_header, is_sensitive_parameter, scheme_headers};
+use super::credentials::{
+    credentials, is_sensitive_field, is_sensitive_header, is_sensitive_parameter, scheme_headers,
+};
 use crate::keys::encoding::Encoding;
 use crate::mask::{MASK, MIN_SECRET_LENGTH, masked_target};
 use crate::request::form;
@@ -35,6 +37,24 @@ pub struct Locations {
     pub scheme_headers: Vec<String>,
 }
 
+/// The fields of a source's bodies that hold credentials, by name.
+#[derive(Debug, Clone, Default)]
+pub struct CredentialFields(Vec<String>);
+
+impl CredentialFields {
+    /// Whether the source's credential is in a field of this name, or the name suggests one. The body itself has the
+    /// empty name.
+    pub fn contains(&self, name: &str) -> bool {
+        self.0.iter().any(|known| known == name) || is_sensitive_field(name)
+    }
+}
+
+/// The innermost name in a JSON pointer. A position in a list has the name of the list.
+fn innermost_name(pointer: &str) -> String {
+    let is_name = |part: &&str| *part != "*" && !part.bytes().all(|byte| byte.is_ascii_digit());
+    pointer.rsplit('/').find(is_name).unwrap_or_default().replace("~1", "/").replace("~0", "~")
+}
+
 impl Locations {
     /// The locations of a `verifier` setting. Needs no secrets.
     pub fn from_verifier(verifier: &Value) -> Self {
@@ -64,6 +84,30 @@ impl Locations {
     /// Path and query with credentials masked.
     pub fn target(&self, target: &[u8]) -> String {
         masked_target(&String::from_utf8_lossy(target), |name| self.hides_parameter(name))
+    }
+
+    /// The fields of the body that hold credentials.
+    pub fn credential_fields(&self) -> CredentialFields {
+        let name = |place: &String| match place.split_once(':')? {
+            ("form", name) => Some(name.to_owned()),
+            ("json", pointer) => Some(innermost_name(pointer)),
+            _ => None,
+        };
+        CredentialFields(self.credentials.iter().filter_map(name).collect())
+    }
+
+    /// The headers with all credentials masked: the source's own, those whose name suggests one, and their copies.
+    /// `target` is the path and query as received.
+    pub fn masked_headers(&self, target: &[u8], headers: &[Header]) -> Vec<Header> {
+        let mask = |name: &[u8], value: &[u8]| {
+            if self.is_credential_header(name) || is_sensitive_header(&String::from_utf8_lossy(name)) {
+                return Some(MASK.to_vec());
+            }
+            // Proxies repeat the URL in headers such as X-Original-Uri.
+            let masked = self.target(value);
+            (masked != String::from_utf8_lossy(value)).then(|| masked.into_bytes())
+        };
+        changed(&self.without_proxy_secrets(target, headers), mask).into_owned()
     }
 
     /// Whether this header of a request is a proxy's, and the scheme does not need it.
@@ -231,6 +275,14 @@ mod tests {
                 "192.0.2.1"
             ]
         );
+    }
+
+    #[test]
+    fn credential_fields_are_known_by_their_innermost_name() {
+        let from = ["json:/value/*/clientState", "json:/keys/0", "form:pin", "header:X-Pass"];
+        let fields = Locations::from_verifier(&json!({"type": "token", "from": from})).credential_fields();
+        assert!(["clientState", "keys", "pin", "apiKey"].iter().all(|name| fields.contains(name)));
+        assert!(!["value", "X-Pass", ""].iter().any(|name| fields.contains(name)));
     }
 
     #[test]

@@ -5,6 +5,7 @@
 
 mod accounts;
 mod audit;
+mod erasure;
 mod events;
 mod push;
 mod sources;

@@ -199,7 +199,12 @@ impl Reader {
         if cursor > 0 && stored > cursor + 1 {
             let (first, last) = (cursor + 1, stored - 1);
             let gone = Comment::Gone(Missed { count: last.abs_diff(cursor), first, last });
-            self.hand_over(Part::Comment(gone)).await?;
+            // Retention deletes the oldest events first. If this one is only erased, so are the others.
+            match endpoint.is_erased(&source, first).await {
+                Ok(true) => {}
+                Ok(false) => self.hand_over(Part::Comment(gone)).await?,
+                Err(error) => return Some(Err(error)),
+            }
         }
         let query = EventQuery {
             after: Some(cursor),

@@ -62,6 +62,14 @@ impl Replay {
         for query in which.queries(filter) {
             found |= self.send_matching(source, &query).await?;
         }
+        if let Which::Events(events) = which
+            && !found
+            && events.count() == 1
+            && let Some(range) = events.iter().next()
+            && self.endpoint.is_erased(source, *range.start()).await?
+        {
+            return Err(CommandError::erased(format!("event {source}/{events} was erased")).into());
+        }
         if found { Ok(()) } else { Err(CommandError::not_found(which.empty_message(source, filter)).into()) }
     }
 

@@ -4,7 +4,7 @@ use super::{Args, Which, matching};
 use crate::args::Global;
 use crate::args::ranges::Ranges;
 use crate::client::Inspector;
-use crate::error::{CommandError, Exit, ExitExt as _};
+use crate::error::{CommandError, Exit, ExitExt as _, is_erased};
 use crate::interrupt::unless_interrupted;
 use crate::output::delivery::is_held;
 use crate::output::{Screen, done, line, note, printable, quoted, stdout_is_terminal, step, with_commands};
@@ -110,6 +110,7 @@ async fn send(
                 sent.push(number..=number);
                 print(screen, &event, &replayed)?;
             }
+            Err(error) if is_erased(&error) && events.count() == 1 => return Err(error),
             Err(error) if error.is_exit(Exit::NotFound) => {}
             // A subscription is sending this event now.
             Err(error) if error.is_exit(Exit::Rejected) && events.count() > 1 => {

@@ -44,11 +44,11 @@ hooks_core::statements! {
     pub LIST_SOURCES = include_str!("list_sources.sql");
     pub DAYS = include_str!("days.sql");
     /// One page of a source's day, with the stored and the actual hash of each body. The server computes the hashes, so
-    /// that large bodies do not cross the network.
+    /// that large bodies do not cross the network. Erased events have no hash.
     pub HASHES =
         "select sequence, encode(body_sha256, 'hex') as stored, encode(sha256(body), 'hex') as found
          from hooks_relay.events
-         where source = $1 and sequence > $2 and received_at >= $3 and received_at < $4
+         where source = $1 and sequence > $2 and received_at >= $3 and received_at < $4 and erased_at is null
          order by sequence
          limit $5";
     /// Properties of the server for `hooksctl doctor`.

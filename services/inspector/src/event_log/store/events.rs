@@ -24,17 +24,17 @@ hooks_core::statements! {
              case when octet_length(body) > $5::bigint then ''::bytea else body end as body, body_sha256,
              octet_length(body)::bigint as body_bytes
          from hooks_relay.events
-         where source = $1 and sequence = $2 and received_at >= $3 and received_at < $4";
+         where source = $1 and sequence = $2 and received_at >= $3 and received_at < $4 and erased_at is null";
     /// The body and headers of the event $2 of source $1, received in [$3, $4).
     BODY =
         "select body, headers from hooks_relay.events
-         where source = $1 and sequence = $2 and received_at >= $3 and received_at < $4";
+         where source = $1 and sequence = $2 and received_at >= $3 and received_at < $4 and erased_at is null";
     NEWEST = include_str!("newest.sql");
     PUSH = include_str!("push.sql");
     /// The events of source $1 after sequence $2 and up to $3, received in [$4, $5).
     AFTER =
         "select source, sequence, received_at, event_id, delivery_id, event_type, provider_timestamp, method,
-             target, remote_addr,
+             target, remote_addr, erased_at,
              octet_length(body)::bigint as body_bytes
          from hooks_relay.events
          where source = $1 and sequence > $2 and sequence <= $3 and received_at >= $4 and received_at < $5
@@ -54,6 +54,7 @@ pub struct EventRow {
     pub method: String,
     pub target: Vec<u8>,
     pub remote_addr: Option<IpAddr>,
+    pub erased_at: Option<OffsetDateTime>,
     pub body_bytes: i64,
 }
 
@@ -65,6 +66,11 @@ impl EventRow {
     /// The provider's delivery id, else the relay's event id.
     pub fn delivery_id(&self) -> &str {
         self.delivery_id.as_deref().unwrap_or(&self.event_id)
+    }
+
+    /// The ids by which a search finds the event.
+    pub fn ids(&self) -> [&str; 2] {
+        [&self.event_id, self.delivery_id()]
     }
 }
 
@@ -150,6 +156,19 @@ pub struct Hit {
     pub found: i64,
 }
 
+impl Hit {
+    /// The event as filters see it. `headers` are its decoded headers.
+    pub fn filter_input<'a>(&'a self, headers: &'a [hooks_core::event::Header]) -> hooks_filter::Event<'a> {
+        hooks_filter::Event {
+            event_type: self.row.event_type.as_deref(),
+            method: &self.row.method,
+            target: &self.row.target,
+            headers,
+            body: self.body.clone(),
+        }
+    }
+}
+
 /// The bodies that one statement reads. One event can be larger.
 const HIT_BYTES: i64 = 8 << 20;
 
@@ -168,7 +187,7 @@ pub async fn hits(
         .await?)
 }
 
-/// An event and the size of its body. A body longer than `longest_body` is omitted.
+/// An event and the size of its body, unless it was erased. A body longer than `longest_body` is omitted.
 pub async fn show(
     db: &Connection,
     source: &str,
@@ -205,7 +224,7 @@ pub async fn newest(
     Ok(db.list(NEWEST, &[&source, &before, &day.start(), &day.end(), &limit, &bytes]).await?)
 }
 
-/// The body of an event, and its encoded headers.
+/// The body of an event, and its encoded headers, unless it was erased.
 pub async fn body(
     db: &Connection,
     source: &str,

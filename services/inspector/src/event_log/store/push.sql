@@ -1,7 +1,7 @@
 -- The push deliveries of the events ($1 sources, $2 sequences), and the subscription that needs attention most: a
 -- failed one, else the one with the most attempts. Uses the key of deliveries, so it looks up every subscription of the
 -- source. An event that a subscription has not reached yet
--- counts as open, unless the subscription has a filter, which may exclude it.
+-- counts as open, unless the subscription has a filter, which may exclude it, or the event was erased.
 select e.source, e.sequence, e.delivered, e.failed, e.open, e.cancelled, e.first[1][1] as subscription,
     a.status as last_status,
     coalesce(a.outcome, case when e.first[1][4] is not null then 'not_sent' end) as last_outcome,
@@ -21,7 +21,8 @@ from (
     left join hooks_relay.deliveries d on d.subscription_id = s.id and d.source = requested.source
         and d.sequence = requested.sequence
     where d.id is not null or (c.cursor < requested.sequence and c.state <> 'deleted'
-        and c.filter_id is null)
+        and c.filter_id is null and not exists (
+            select from hooks_relay.erased_events x where x.source = requested.source and x.sequence = requested.sequence))
     group by requested.source, requested.sequence
 ) e
 left join hooks_relay.attempts a on a.delivery_id = e.first[1][2] and a.number = e.first[1][3]::int

@@ -1,6 +1,6 @@
 //! Streams new events as server-sent events:
 //! - `received`: a new event that matches the filter
-//! - `changed`: the push deliveries of a recent event changed
+//! - `changed`: a recent event was erased, or its push deliveries changed
 //! - `missed`: some events were skipped, because too many arrived at once or the log lost its end
 //!
 //! The `id` of a message is the position after it. A client that reconnects with that id, or opens the stream with the
@@ -10,7 +10,9 @@ use super::{event_filter, summary};
 use crate::accounts;
 use crate::event_log::filter_input;
 use crate::event_log::position::Position;
+use crate::event_log::store::erased;
 use crate::event_log::store::events::{self, EventRow};
+use crate::event_log::titles::Titles;
 use crate::events::EventFilter;
 use crate::events::feed::{LiveUpdate, since};
 use crate::http::error::Error;
@@ -20,7 +22,7 @@ use bytes::Bytes;
 use futures_util::stream;
 use hooks_api::events::{EventQuery, LiveEventQuery, PushState};
 use hooks_core::day::Day;
-use hooks_core::db::StoreError;
+use hooks_core::db::{Connection, StoreError};
 use std::collections::VecDeque;
 use std::time::Duration;
 use tokio::sync::broadcast::{self, error::RecvError};
@@ -36,21 +38,35 @@ const CHECK_ACCESS_EVERY: Duration = Duration::from_secs(3);
 /// How often to look for changed deliveries of an event, and for how long after it was received.
 const LOOK_EVERY: Duration = Duration::from_secs(2);
 const LOOK_FOR: Duration = Duration::from_secs(60);
+/// An event that has waited longer is read again, because an erasure must take effect within five seconds.
+const MAX_WAIT: Duration = Duration::from_secs(3);
 /// Maximum number of events whose deliveries are watched. New events replace the oldest.
 const MAX_FOLLOWED: usize = 100;
 
-/// Formats an event for the stream.
-pub type Show = fn(&RequestContext, &EventRow, &PushState) -> String;
+/// How the stream formats an event.
+#[derive(Debug, Clone, Copy)]
+pub enum Show {
+    /// As the API lists it.
+    Json,
+    /// As a row of a page. Only `received` has the event's title.
+    Row(fn(&RequestContext, &EventRow, &PushState, &Titles) -> String),
+}
+
+impl Show {
+    fn text(self, context: &RequestContext, row: &EventRow, push: &PushState, titles: &Titles) -> String {
+        match self {
+            Self::Json => serde_json::to_string(&summary(context, row, push.clone())).unwrap_or_default(),
+            Self::Row(show) => show(context, row, push, titles),
+        }
+    }
+}
 
 pub async fn live(context: RequestContext, Query(query): Query<LiveEventQuery>) -> Result<Response, Error> {
     // `stream_events` reads `after`, because an empty position differs from a missing one.
     let LiveEventQuery { source, q, event_type, delivery_id, from, until, after: _ } = query;
     let query = EventQuery { source, q, event_type, delivery_id, from, until, ..EventQuery::default() };
     let filter = event_filter(&context, query)?;
-    let show = |context: &RequestContext, row: &EventRow, push: &PushState| {
-        serde_json::to_string(&summary(context, row, push.clone())).unwrap_or_default()
-    };
-    stream_events(context, filter, show).await
+    stream_events(context, filter, Show::Json).await
 }
 
 /// Opens the stream; `show` formats each event.
@@ -134,7 +150,7 @@ impl Reader {
             self.waiting.extend(since(&db, head, seen(head)).await?);
         }
         self.waiting.make_contiguous().sort_by_key(|update| match update {
-            LiveUpdate::Event(row) => Some(row.received_at),
+            LiveUpdate::Event(row, _) => Some(row.received_at),
             LiveUpdate::Jump { .. } => None,
         });
         Ok(())
@@ -184,8 +200,8 @@ impl Reader {
 
     /// The message for an update, if the client needs one.
     async fn message_for(&mut self, update: LiveUpdate) -> Option<String> {
-        let row = match update {
-            LiveUpdate::Event(row) => row,
+        let (row, read_at) = match update {
+            LiveUpdate::Event(row, read_at) => (row, read_at),
             LiveUpdate::Jump { source, from, last } => {
                 let moved = self.concerns(&source)
                     && match last < from {
@@ -199,7 +215,15 @@ impl Reader {
             return None;
         }
         match self.wanted(&row).await {
-            Ok(true) => Some(self.received(&row)),
+            Ok(true) if read_at.elapsed() < MAX_WAIT => Some(self.received(&row).await),
+            Ok(true) => {
+                let row =
+                    async { read_again(&*self.context.state.connection().await.ok()?, &row).await }.await;
+                Some(match row {
+                    Some(row) => self.received(&row).await,
+                    None => self.missed(),
+                })
+            }
             Ok(false) => None,
             Err(_) => Some(self.missed()),
         }
@@ -214,12 +238,24 @@ impl Reader {
         format!("event: missed\nid: {}\ndata: {{}}\n\n", self.position)
     }
 
-    fn received(&mut self, row: &EventRow) -> String {
+    async fn titles(&self, row: &EventRow) -> Result<Titles, Error> {
+        let state = &self.context.state;
+        match self.show {
+            Show::Json => Ok(Titles::default()),
+            Show::Row(_) => {
+                Titles::read(&*state.connection().await?, &state.schemes, &[row.position()]).await
+            }
+        }
+    }
+
+    async fn received(&mut self, row: &EventRow) -> String {
+        // Without its title, the row shows the type.
+        let titles = self.titles(row).await.unwrap_or_default();
         if self.followed.len() == MAX_FOLLOWED {
             self.followed.pop_front();
         }
         let push = PushState::default();
-        let text = (self.show)(&self.context, row, &push);
+        let text = self.show.text(&self.context, row, &push, &titles);
         self.followed.push_back(Followed { row: row.clone(), push, until: Instant::now() + LOOK_FOR });
         format!("event: received\nid: {}\ndata: {text}\n\n", self.position)
     }
@@ -249,19 +285,18 @@ impl Reader {
         if !plain || filter.search.is_empty() {
             return Ok(plain);
         }
-        let known = [Some(row.event_id.as_str()), row.delivery_id.as_deref(), row.event_type.as_deref()];
-        let known: Vec<&str> = known.into_iter().flatten().collect();
-        if !filter.search.has_words(&known) || !filter.search.has_filter() {
-            return Ok(filter.search.has_words(&known));
+        let has_words =
+            row.erased_at.is_none() && filter.search.has_words(&row.ids(), row.event_type.as_deref());
+        if !has_words || !filter.search.needs_event() {
+            return Ok(has_words);
         }
         let db = self.context.state.connection().await?;
         let day = Day::containing(row.received_at);
         let max_body_bytes = if filter.search.needs_body() { i64::MAX } else { 0 };
         let found = events::show_on_day(&db, &row.source, row.sequence, day, max_body_bytes).await?;
-        let (Some((event, _)), filter) = (found, filter.clone()) else { return Ok(false) };
+        let (Some((event, _)), filter, row) = (found, filter.clone(), row.clone()) else { return Ok(false) };
         // Parsing a large body takes a while, which must not hold up other requests.
-        let matches =
-            tokio::task::spawn_blocking(move || filter.matches(&event.source, filter_input(&event)));
+        let matches = tokio::task::spawn_blocking(move || filter.matches(&row, &filter_input(&event)));
         Ok(matches.await.unwrap_or(false))
     }
 
@@ -270,12 +305,19 @@ impl Reader {
         let rows: Vec<EventRow> = self.followed.iter().map(|followed| followed.row.clone()).collect();
         let Ok(db) = self.context.state.connection().await else { return String::new() };
         let Ok(mut states) = events::push_states(&db, &rows).await else { return String::new() };
+        let keys: Vec<_> = rows.iter().map(|row| (row.source.as_str(), row.sequence)).collect();
+        let Ok(erased) = erased::among(&db, &keys).await else { return String::new() };
         let mut text = String::new();
         for followed in &mut self.followed {
             let key = (followed.row.source.clone(), followed.row.sequence);
             let push = states.remove(&key).unwrap_or_default();
-            if push != followed.push {
-                let row = (self.show)(&self.context, &followed.row, &push);
+            let was_erased = followed.row.erased_at.is_none() && erased.contains(&key);
+            if was_erased {
+                let Some(row) = read_again(&db, &followed.row).await else { continue };
+                followed.row = row;
+            }
+            if was_erased || push != followed.push {
+                let row = self.show.text(&self.context, &followed.row, &push, &Titles::default());
                 text.push_str(&format!("event: changed\ndata: {row}\n\n"));
                 followed.push = push;
             }
@@ -284,4 +326,10 @@ impl Reader {
         self.followed.retain(|followed| followed.until > now);
         text
     }
+}
+
+/// The event as it is stored now. None if it is gone, or if the database does not respond.
+async fn read_again(db: &Connection, row: &EventRow) -> Option<EventRow> {
+    let day = Day::containing(row.received_at);
+    events::after(db, &row.source, row.sequence - 1, row.sequence, day).await.ok()?.pop()
 }

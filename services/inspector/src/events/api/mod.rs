@@ -2,9 +2,10 @@
 
 pub mod live;
 
-use super::search::Search;
+use super::search::{Search, completion};
 use super::{EventFilter, list as list_events};
 use crate::event_log::schemes::MASK;
+use crate::event_log::store::erased::{self, ErasedEvent};
 use crate::event_log::store::events::{EventRow, ListPosition};
 use crate::http::error::Error;
 use crate::http::{Json, Query, RequestContext, Response, paging};
@@ -12,7 +13,8 @@ use crate::{event_log, push, sources};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use hooks_api::events::{
-    EventDetail, EventQuery, EventSummary, Header, PushState, ReplayResult, ReplayTargets,
+    CompletionQuery, Completions, EventDetail, EventQuery, EventSummary, Header, PushState, ReplayResult,
+    ReplayTargets,
 };
 use hooks_api::{Page, Timestamp};
 use hooks_core::event::{Event, header};
@@ -34,6 +36,7 @@ pub fn summary(context: &RequestContext, row: &EventRow, push: PushState) -> Eve
         path: context.state.schemes.shown_target(&row.source, &row.target),
         remote_addr: row.remote_addr.map(|address| address.to_string()),
         body_bytes: row.body_bytes,
+        erased_at: row.erased_at.map(Timestamp),
         push,
     }
 }
@@ -79,6 +82,19 @@ pub async fn list(
     Ok(Json(Page { items, next }))
 }
 
+pub async fn completions(
+    context: RequestContext,
+    Query(query): Query<CompletionQuery>,
+) -> Result<Json<Completions>, Error> {
+    let filter = EventFilter { source: query.source, without_system: true, ..EventFilter::default() };
+    let db = context.reader().await?;
+    let mut sources = sources::visible_sources(&db, &context.caller.visible_sources()).await?;
+    sources.retain(|source| filter.covers(source));
+    let typed = query.prefix.unwrap_or_default();
+    let items = completion::complete(&db, &sources, context.state.schemes.clone(), &typed).await?;
+    Ok(Json(Completions { items }))
+}
+
 /// The event of this path, and the size of its body.
 pub async fn find(context: &RequestContext, max_body_bytes: i64) -> Result<(Event, i64), Error> {
     find_one(context, context.param("source"), context.sequence()?, max_body_bytes).await
@@ -96,11 +112,36 @@ pub async fn find_one(
     }
     let found =
         event_log::store::events::show(&*context.reader().await?, source, sequence, max_body_bytes).await?;
-    found.ok_or(Error::NotFound("event"))
+    match found {
+        Some(found) => Ok(found),
+        None => Err(missing(context, source, sequence).await),
+    }
+}
+
+/// The reason why an event that the caller may see was not found.
+async fn missing(context: &RequestContext, source: &str, sequence: i64) -> Error {
+    let erased = find_erased(context, source, sequence).await;
+    erased.err().unwrap_or_else(|| Error::EventErased { source_name: source.to_owned(), sequence })
+}
+
+/// What remains of an event after [`Error::EventErased`], which has checked the caller's access.
+pub async fn find_erased(
+    context: &RequestContext,
+    source: &str,
+    sequence: i64,
+) -> Result<ErasedEvent, Error> {
+    erased::show(&*context.reader().await?, source, sequence).await?.ok_or(Error::NotFound("event"))
 }
 
 pub async fn show(context: RequestContext) -> Result<Json<EventDetail>, Error> {
-    let (event, body_bytes) = find(&context, MAX_INLINE_BODY).await?;
+    let (event, body_bytes, erased_at) = match find(&context, MAX_INLINE_BODY).await {
+        Ok((event, body_bytes)) => (event, body_bytes, None),
+        Err(Error::EventErased { source_name, sequence }) => {
+            let erased = find_erased(&context, &source_name, sequence).await?;
+            (erased.event, 0, Some(Timestamp(erased.erased_at)))
+        }
+        Err(error) => return Err(error),
+    };
     let db = context.connection().await?;
     let deliveries = push::store::deliveries::ids_by_event(&db, &event.source, event.sequence).await?;
     let deliveries = push::store::deliveries::by_ids(&db, &deliveries).await?;
@@ -121,6 +162,7 @@ pub async fn show(context: RequestContext) -> Result<Json<EventDetail>, Error> {
         body_url: format!("/api/events/{}/{}/body", event.source, event.sequence),
         body_bytes,
         body_sha256: hex::encode(&event.body_sha256),
+        erased_at,
         deliveries,
         duplicates,
         listeners_past: listeners.iter().filter(|listener| listener.cursor >= event.sequence).count() as i64,
@@ -140,7 +182,7 @@ pub async fn body(context: RequestContext) -> Result<Response, Error> {
         return Err(Error::NotFound("event"));
     }
     let found = event_log::store::events::body(&*context.reader().await?, &source, sequence).await?;
-    let (body, _) = found.ok_or(Error::NotFound("event"))?;
+    let Some((body, _)) = found else { return Err(missing(&context, &source, sequence).await) };
     let name = format!("attachment; filename=\"{}-{sequence}.bin\"", file_name(&source));
     Ok(Response::new(200, "application/octet-stream", body)
         .with("Content-Disposition", name)

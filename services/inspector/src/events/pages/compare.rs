@@ -109,7 +109,11 @@ async fn previous(context: &RequestContext, event: &Event) -> Result<Option<(Str
         ..EventFilter::default()
     };
     let page = list(&*context.reader().await?, &context.caller.visible_sources(), &filter).await?;
-    let same = page.rows.into_iter().map(|(row, _)| row).find(|row| row.event_type == kind);
+    let same = page
+        .rows
+        .into_iter()
+        .map(|(row, _)| row)
+        .find(|row| row.event_type == kind && row.erased_at.is_none());
     Ok(same.map(|row| (row.source, row.sequence)))
 }
 
@@ -136,8 +140,8 @@ pub async fn show(context: RequestContext) -> Result<Response, Error> {
             html! {
                 p.about {
                     span {
-                        (label(&event, &event.source)) " compared with "
-                        a href=(event_path(source, *sequence, "")) { (label(&old, &event.source)) } " ("
+                        (label(&event)) " compared with "
+                        a href=(event_path(source, *sequence, "")) { (label(&old)) } " ("
                         (apart(&event, &old)) ")"
                     }
                     span {
@@ -162,15 +166,11 @@ pub async fn show(context: RequestContext) -> Result<Response, Error> {
             button { "Compare" }
         }
     };
-    Ok(detail(&context, (&format!("{} #{}", event.source, event.sequence), &here), &name, content))
+    Ok(detail(&context, (&label(&event), &here), &name, content))
 }
 
-fn label(event: &Event, source: &str) -> String {
-    if event.source == source {
-        format!("#{}", event.sequence)
-    } else {
-        format!("{} #{}", event.source, event.sequence)
-    }
+fn label(event: &Event) -> String {
+    format!("{}/{}", event.source, event.sequence)
 }
 
 fn apart(event: &Event, old: &Event) -> String {

@@ -2,24 +2,27 @@
 
 use super::detail_data::{EventData, MAX_BODY};
 use super::tree::ValueLinks;
-use super::{list, payload, replay, result, timeline};
-use crate::event_log::store::events::{EventRow, ListPosition};
+use super::{payload, replay, result, split, timeline};
+use crate::event_log::titles::Title;
 use crate::events::api::find;
-use crate::events::{newer, older};
 use crate::http::error::Error;
 use crate::http::{RequestContext, Response, encode};
 use crate::ui::fields::copyable;
-use crate::ui::layout::detail;
-use crate::ui::links::{EVENT_FILTERS, event_name, event_path};
+use crate::ui::links::event_path;
 use crate::ui::words::{Tone, exact, full, full_or, sentence_case, sign, size, when};
 use hooks_core::config::SYSTEM_SOURCE;
-use hooks_core::event::Event;
 use maud::{Markup, html};
 
 pub async fn show(context: RequestContext) -> Result<Response, Error> {
-    let data = EventData::read(&context).await?;
+    let data = match EventData::read(&context).await {
+        Err(Error::EventErased { source_name, sequence }) => {
+            return super::erased::show(&context, &source_name, sequence).await;
+        }
+        data => data?,
+    };
     let event = &data.event;
     let links = ValueLinks::new(event);
+    let title = Title::of(&context.state.schemes, event);
     let here = event_path(&event.source, event.sequence, "");
     // The result comes first for screen readers; the style sheet shows the line about the event above it.
     let content = html! {
@@ -27,7 +30,7 @@ pub async fn show(context: RequestContext) -> Result<Response, Error> {
             section id="result" data-fresh=(data.refresh_seconds()) aria-label="Result" {
                 (result::show(&context, &data))
             }
-            (about(&context, &data))
+            (about(&context, &data, &title))
             div.columns {
                 div {
                     section id="timeline" data-fresh=(data.refresh_seconds()) {
@@ -36,25 +39,23 @@ pub async fn show(context: RequestContext) -> Result<Response, Error> {
                     div.acts {
                         (replay::menu(&context, &data, &here))
                         a.button href={ (here) "/compare" } { "Compare with previous" }
+                        @if context.caller.is_admin() { a.button href={ (here) "/erase" } { "Erase…" } }
                     }
                 }
                 (payload::show(&context, &data, &links, &here))
             }
             details id="details" { summary { "Details" } (facts(&context, &data)) }
-            // A refresh replaces only the result and the timeline.
-            @if !context.incoming.is_background() { (neighbours(&context, event).await?) }
         }
     };
-    let list = format!("/events?{}", context.query.only(&EVENT_FILTERS));
-    let list = ("Events", list.trim_end_matches('?'));
-    Ok(detail(&context, list, &event_name(event.event_type.as_deref(), &event.method), content))
+    split::page(&context, event, &title.name, content).await
 }
 
-fn about(context: &RequestContext, data: &EventData) -> Markup {
+fn about(context: &RequestContext, data: &EventData, title: &Title) -> Markup {
     let event = &data.event;
     let scheme = context.state.schemes.get(&event.source);
     html! { p.about {
-        span { (event.source) " #" (event.sequence) }
+        @for fact in &title.facts { span.fact { (fact) } }
+        span { (event.source) "/" (event.sequence) }
         span { "received " (when(event.received_at)) ", " (exact(event.received_at)) }
         span { (size(data.body_bytes)) }
         @match scheme {
@@ -68,26 +69,6 @@ fn about(context: &RequestContext, data: &EventData) -> Markup {
             None => span { "source no longer configured" },
         }
     } }
-}
-
-/// Links to the events before and after this one in the list that led here.
-async fn neighbours(context: &RequestContext, event: &Event) -> Result<Markup, Error> {
-    let at = ListPosition { at: event.received_at, source: event.source.clone(), sequence: event.sequence };
-    let (db, visible) = (context.reader().await?, context.caller.visible_sources());
-    let query = context.query.only(&[&EVENT_FILTERS[..], &["view"]].concat()).to_string();
-    let link = |row: Option<EventRow>, key: &str, text: &str| {
-        let href = row.map(|row| event_path(&row.source, row.sequence, &query));
-        html! { @match href {
-            Some(href) => a.button.small href=(href) data-key=(key) { (text) },
-            None => span.button.small.off { (text) },
-        } }
-    };
-    // Without a valid filter, the neighbours are those of the whole list.
-    let filter = list::parse_filter(context, &context.query, 1).unwrap_or_default();
-    Ok(html! { nav.neighbours aria-label="Neighbouring events" {
-        (link(newer(&db, &visible, &filter, &at).await?, "k", "‹ Newer"))
-        (link(older(&db, &visible, &filter, &at).await?, "j", "Older ›"))
-    } })
 }
 
 fn facts(context: &RequestContext, data: &EventData) -> Markup {

@@ -32,6 +32,8 @@ pub struct EventData {
     pub filtered: Vec<(Subscription, Exclusion)>,
     pub subscriptions: Vec<Subscription>,
     pub listeners: Vec<Listener>,
+    /// Whether the source had a listener within a minute of the event.
+    pub had_listener: bool,
     pub duplicates: Duplicates,
     /// What operators did with it. Only for administrators.
     pub actions: Vec<AuditRow>,
@@ -45,6 +47,7 @@ impl EventData {
         let ids = push::store::deliveries::ids_by_event(&db, source, sequence).await?;
         let subscriptions = subscriptions::list(&db, Some(source)).await?;
         let listeners = sources::store::listeners::listeners(&db, Some(source)).await?;
+        let had_listener = sources::store::listeners::had_listener(&db, source, event.received_at).await?;
         let duplicates = event_log::store::events::duplicates(&db, source, sequence).await?;
         let subjects: Vec<String> =
             ids.iter().map(DeliveryId::to_string).chain([format!("{source}/{sequence}")]).collect();
@@ -86,6 +89,7 @@ impl EventData {
             filtered,
             subscriptions,
             listeners,
+            had_listener,
             duplicates,
             actions,
         })

@@ -2,7 +2,8 @@
 
 use crate::event_log::position::Position;
 use crate::event_log::store::events::EventRow;
-use crate::events::api::live::stream_events;
+use crate::event_log::titles::Titles;
+use crate::events::api::live::{Show, stream_events};
 use crate::events::api::{cursor_key, event_filter, parse_cursor_key};
 use crate::events::search::Search;
 use crate::events::{EventFilter, FoundEvents, list as read};
@@ -14,19 +15,18 @@ use crate::ui::fields::paging as paging_links;
 use crate::ui::layout::page_with;
 use crate::ui::links::{EVENT_FILTERS, event_name, event_path};
 use crate::ui::list_controls::{choose, periods, select_all, select_all_label, states};
-use crate::ui::words::{size, when};
+use crate::ui::words::{prose, size, when};
 use hooks_api::events::PushState;
+use hooks_core::db::Connection;
 use maud::{Markup, html};
 use time::{Duration, OffsetDateTime};
 
-const ROWS: usize = 50;
+pub const ROWS: usize = 50;
 
 pub async fn list(context: RequestContext) -> Result<Response, Error> {
     let db = context.reader().await?;
     let visible = context.caller.visible_sources();
-    // Read the heads before the rows, so that the live stream may repeat an event but never skips one.
-    let mut heads = heads(&db).await?;
-    heads.retain(|head| visible.covers(&head.source));
+    let heads = visible_heads(&context, &db).await?;
     if let Some(path) = context.query.get("q").and_then(|text| named_event(text, &heads)) {
         return Ok(Response::see(path));
     }
@@ -40,12 +40,13 @@ pub async fn list(context: RequestContext) -> Result<Response, Error> {
     };
     let next = found.as_ref().and_then(|page| page.next.as_ref());
     let next = next.map(|position| paging::link(&context, &cursor_key(position)));
-    let live = LiveStream::new(&context, &heads);
+    let titles = titles(&context, &db, found.as_ref().unwrap_or(&FoundEvents::default())).await?;
+    let live = LiveStream::new(&context, &heads, context.query.has("cursor"));
     let sources: Vec<&str> = heads.iter().map(|head| head.source.as_str()).collect();
     let content = html! {
         (filters(&context, &sources))
         (subscribe_link(&context))
-        @if let Some(text) = &error_text { p.note.bad role="alert" { (text) } }
+        @if let Some(text) = &error_text { p.note.bad role="alert" { (prose(text)) } }
         @if let Some(found) = &found {
             button.arrived type="button" id="live-more" hidden {}
             form method="get" action="/events/replay" {
@@ -59,7 +60,7 @@ pub async fn list(context: RequestContext) -> Result<Response, Error> {
                             th { "Received" }
                         } }
                         tbody {
-                            @for (event, push) in &found.rows { (row(event, push, &query.to_string())) }
+                            @for (event, push) in &found.rows { (row(event, push, &titles, &query.to_string())) }
                             @if found.rows.is_empty() { tr id="no-rows" {
                                 td.none colspan="6" { (empty_message(&context, &sources, next.as_deref())) }
                             } }
@@ -78,13 +79,34 @@ pub async fn list(context: RequestContext) -> Result<Response, Error> {
             }
         }
     };
-    let state = html! { @if found.is_some() {
-        p.live id="live-state" role="status" { "Not live" noscript { " without JavaScript" } }
+    let actions = html! { @if found.is_some() {
+        (live_state())
+        a.button href=(with_query("/events/export", &query)) download
+            title="Download the events that match, as JSON lines" { "Export" }
     } };
-    Ok(page_with(&context, "Events", state, content))
+    Ok(page_with(&context, "Events", actions, content))
 }
 
-/// The page of the event that a search names: `demo/2` as in hooksctl, or `demo #2` as in lists.
+/// Read the heads before the rows, so that the live stream may repeat an event but never skips one.
+pub async fn visible_heads(context: &RequestContext, db: &Connection) -> Result<Vec<Head>, Error> {
+    let visible = context.caller.visible_sources();
+    Ok(heads(db).await?.into_iter().filter(|head| visible.covers(&head.source)).collect())
+}
+
+pub async fn titles(context: &RequestContext, db: &Connection, found: &FoundEvents) -> Result<Titles, Error> {
+    let events: Vec<_> = found.rows.iter().map(|(event, _)| event.position()).collect();
+    Titles::read(db, &context.state.schemes, &events).await
+}
+
+pub fn live_state() -> Markup {
+    html! { p.live id="live-state" role="status" { "Not live" noscript { " without JavaScript" } } }
+}
+
+pub fn with_query(path: &str, query: &Pairs) -> String {
+    format!("{path}?{query}").trim_end_matches('?').to_owned()
+}
+
+/// The page of the event that a search names: `demo/2` or `demo #2`.
 fn named_event(text: &str, heads: &[Head]) -> Option<String> {
     let (source, sequence) = text.trim().split_once(['/', '#'])?;
     let head = heads.iter().find(|head| head.source == source.trim_end())?;
@@ -118,7 +140,7 @@ fn empty_message(context: &RequestContext, sources: &[&str], next: Option<&str>)
         @else if EVENT_FILTERS.iter().any(|name| context.query.has(name)) {
             "No events match. " a href="/events" { "Clear filters" }
             @if context.query.has("q") {
-                br; "A word finds an event id or an event type. To search for a field, use "
+                br; "A value must be complete, and case matters. To compare a field, use "
                 code { "body.FIELD=VALUE" } " or " code { "headers.NAME=VALUE" } "."
             }
         }
@@ -133,20 +155,18 @@ fn empty_message(context: &RequestContext, sources: &[&str], next: Option<&str>)
 
 /// The page's stream of new events. It has the same filter, except for the state of their deliveries, which new events
 /// do not have yet. With that filter, and on older pages, new events are only counted.
-struct LiveStream {
-    stream: String,
+pub struct LiveStream {
+    pub stream: String,
     /// The end of the log when the page was made.
-    after: Position,
+    pub after: Position,
     /// The newest page of the list, if new events do not belong on this one.
-    newest: Option<String>,
+    pub newest: Option<String>,
 }
 
 impl LiveStream {
-    fn new(context: &RequestContext, heads: &[Head]) -> Self {
-        let only_counts = context.query.has("cursor") || context.query.has("push");
-        let path = |path: &str, names: &[&str]| {
-            format!("{path}?{}", context.query.only(names)).trim_end_matches('?').to_owned()
-        };
+    pub fn new(context: &RequestContext, heads: &[Head], is_older_page: bool) -> Self {
+        let only_counts = is_older_page || context.query.has("push");
+        let path = |path: &str, names: &[&str]| with_query(path, &context.query.only(names));
         Self {
             stream: path("/events/live", &["source", "q", "from", "until"]),
             after: Position::from_heads(heads.iter().map(|head| (head.source.as_str(), head.sequence))),
@@ -155,24 +175,29 @@ impl LiveStream {
     }
 }
 
+/// The search box, which keeps the other filters. `search.js` adds completions.
+pub fn search_form(context: &RequestContext, placeholder: &str, buttons: Markup) -> Markup {
+    let query = &context.query;
+    html! { form.search method="get" action="/events" role="search" {
+        input type="search" name="q" value=(query.get("q").unwrap_or_default()) maxlength="1000"
+            aria-label="Search" placeholder=(placeholder);
+        @for name in EVENT_FILTERS.iter().filter(|name| **name != "q") {
+            @if let Some(value) = query.get(name) { input type="hidden" name=(name) value=(value); }
+        }
+        (buttons)
+    } }
+}
+
 /// One search box, and everything else as links or choices beside it.
 fn filters(context: &RequestContext, sources: &[&str]) -> Markup {
-    let query = context.query.only(&EVENT_FILTERS);
-    let active = EVENT_FILTERS.iter().filter(|name| **name != "q" && query.has(name)).count();
+    let active = EVENT_FILTERS.iter().filter(|name| **name != "q" && context.query.has(name)).count();
+    let hint = "Search any value, such as cus_123 or ada@example.com, or a field, such as body.amount>=1000";
+    let buttons = html! {
+        button { "Search" }
+        button.filters type="button" popovertarget="filters" { "Filters" @if active > 0 { " (" (active) ")" } }
+    };
     html! {
-        form.search method="get" action="/events" role="search" {
-            input type="search" name="q" value=(query.get("q").unwrap_or_default()) maxlength="1000"
-                aria-label="Search"
-                placeholder="Search: an id, an event type, or a field such as \
-                             body.data.id=ch_18 or body.amount>=1000";
-            @for name in ["source", "push", "last", "from", "until"] { @if let Some(value) = query.get(name) {
-                input type="hidden" name=(name) value=(value);
-            } }
-            button { "Search" }
-            button.filters type="button" popovertarget="filters" {
-                "Filters" @if active > 0 { " (" (active) ")" }
-            }
-        }
+        (search_form(context, hint, buttons))
         div.filters id="filters" popover {
             (states(context))
             (choose(
@@ -201,7 +226,12 @@ fn subscribe_link(context: &RequestContext) -> Markup {
 }
 
 /// `query` is the filter of the list; the event's page keeps it.
-fn row(event: &EventRow, push: &PushState, query: &str) -> Markup {
+pub fn row(event: &EventRow, push: &PushState, titles: &Titles, query: &str) -> Markup {
+    marked_row(event, push, titles, query, false)
+}
+
+/// A row that is marked if its event is open beside the list.
+pub fn marked_row(event: &EventRow, push: &PushState, titles: &Titles, query: &str, is_open: bool) -> Markup {
     let (source, sequence) = (event.source.as_str(), event.sequence);
     let href = event_path(source, sequence, query);
     // The relay needs a moment to create the deliveries of a new event.
@@ -209,12 +239,16 @@ fn row(event: &EventRow, push: &PushState, query: &str) -> Markup {
     html! { tr id=(format!("event-{}-{sequence}", encode(source))) {
         td.pick {
             input type="checkbox" name="id" value=(format!("{source}/{sequence}"))
-                aria-label=(format!("Select {source} #{sequence}"));
+                aria-label=(format!("Select {source}/{sequence}"));
         }
-        td.first { a href=(href) title=(event.delivery_id()) {
-            (event_name(event.event_type.as_deref(), &event.method))
+        td.first { a href=(href) title=(event.delivery_id()) aria-current=[is_open.then_some("page")] {
+            @match titles.get(source, sequence) {
+                Some(title) => (title),
+                None => (event_name(event.event_type.as_deref(), &event.method)),
+            }
+            @if event.erased_at.is_some() { span.fact.faint { " · erased" } }
         } }
-        td.source { (source) " #" (sequence) }
+        td.source { (source) "/" (sequence) }
         td.result { @if is_new { span.faint { "–" } } @else { (outcome::event_summary(push)) } }
         td.num { (size(event.body_bytes)) }
         td.when { (when(event.received_at)) }
@@ -223,11 +257,11 @@ fn row(event: &EventRow, push: &PushState, query: &str) -> Markup {
 
 /// New rows for open pages, as HTML in JSON.
 pub async fn live(context: RequestContext) -> Result<Response, Error> {
-    let show = |context: &RequestContext, event: &EventRow, push: &PushState| {
+    let show = |context: &RequestContext, event: &EventRow, push: &PushState, titles: &Titles| {
         let query = context.query.only(&EVENT_FILTERS).to_string();
-        let row = crate::http::prefix::in_html(&context.incoming.prefix, &row(event, push, &query).0);
+        let row = crate::http::prefix::in_html(&context.incoming.prefix, &row(event, push, titles, &query).0);
         serde_json::json!({"row": row}).to_string()
     };
     let filter = parse_filter(&context, &context.query, 0)?;
-    stream_events(context, filter, show).await
+    stream_events(context, filter, Show::Row(show)).await
 }

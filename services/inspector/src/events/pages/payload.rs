@@ -85,7 +85,7 @@ fn json(event: &Event, links: &ValueLinks<'_>) -> Markup {
     let tree = Json::parse(&event.body).and_then(|json| links.json(&json));
     html! { @match tree {
         Some(tree) => { div.json.text id="body" tabindex="0" { (tree) } p.hint { (HINT) } },
-        None => (body::show(View::Json, &event.body, "")),
+        None => div.unwrapped { (body::show(View::Json, &event.body, "")) },
     } }
 }
 

@@ -143,7 +143,7 @@ pub async fn plan(context: RequestContext) -> Result<Response, Error> {
     let mut listeners = sources::store::listeners::listeners(&*context.connection().await?, None).await?;
     listeners.retain(|listener| sources.contains(listener.source.as_str()));
     let title = format!("Replay {}", counted(ids.len() as i64, "event"));
-    let names: Vec<_> = ids.iter().map(|(source, sequence)| format!("{source} #{sequence}")).collect();
+    let names: Vec<_> = ids.iter().map(|(source, sequence)| format!("{source}/{sequence}")).collect();
     let content = html! { form.card.narrow method="post" action="/events/replay" {
         p { (names.join(", ")) }
         (csrf(&context.caller))

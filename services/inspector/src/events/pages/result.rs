@@ -11,6 +11,7 @@ use crate::ui::words::Tone;
 use hooks_api::SubscriptionState;
 use hooks_api::push::{DeliveryDetail, Subscription};
 use hooks_api::sources::Listener;
+use hooks_core::event::Event;
 use maud::{Markup, html};
 
 /// More lines are folded.
@@ -47,7 +48,14 @@ pub fn show(context: &RequestContext, data: &EventData) -> Markup {
         );
     }
     if lines.is_empty() {
-        lines.extend(data.targeted_listeners().map(|listener| listener_line(listener, data.event.sequence)));
+        lines.extend(data.listeners.iter().map(|listener| listener_line(listener, &data.event)));
+        if lines.is_empty() && data.had_listener {
+            let words = html! {
+                strong { "A listener was connected at that time." }
+                " It has disconnected. The relay does not record which events it received."
+            };
+            lines.push(finding(Tone::Idle, words, html! {}));
+        }
         if data.filtered.is_empty() {
             lines.push(no_receivers(context, data));
         }
@@ -83,9 +91,16 @@ fn send_now(context: &RequestContext, data: &EventData, subscription: &Subscript
 }
 
 /// Whether a connected listener has received the event. Whether its application accepted the event is not known.
-fn listener_line(listener: &Listener, sequence: i64) -> Markup {
+fn listener_line(listener: &Listener, event: &Event) -> Markup {
     let name = listener.token_name.as_deref().unwrap_or("A listener");
-    match listener.events_until(sequence) {
+    match listener.events_until(event.sequence) {
+        ..=0 if listener.since.0 > event.received_at => {
+            let words = html! {
+                strong { (name) " has passed this event." }
+                " It connected later, and received the event unless it started at a newer one."
+            };
+            finding(Tone::Idle, words, html! {})
+        }
         ..=0 => finding(
             Tone::Idle,
             html! { strong { "Sent to " (listener.token_name.as_deref().unwrap_or("a listener")) "." } },
@@ -124,8 +139,8 @@ fn no_receivers(context: &RequestContext, data: &EventData) -> Markup {
             strong { "No subscription matched when it arrived." } " Replay it to send it now."
         }
         @else { strong { "No subscription existed when it arrived." } " Replay it to send it now." }
-        @if data.subscriptions.is_empty() && data.listeners.is_empty() {
-            " Events are only stored. To get them while you develop: "
+        @if data.subscriptions.is_empty() && data.listeners.is_empty() && !data.had_listener {
+            " The event is stored, and listeners can read it. To get events while you develop: "
             code { "hooksctl forward " (source) " --to http://localhost:3000/webhooks" }
         }
     };

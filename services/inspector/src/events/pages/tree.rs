@@ -46,7 +46,8 @@ impl<'a> ValueLinks<'a> {
     }
 
     fn lines(&self, location: &ValuePath, value: &Json<'_>, last: bool) -> Markup {
-        let indent = "  ".repeat(location.depth);
+        // The spaces are for copying. The style sheet indents, so that wrapped lines keep their indent.
+        let indent = html! { @if location.depth > 0 { span.indent { ("  ".repeat(location.depth)) } } };
         let start =
             html! { (indent) @if let Some(name) = &location.name { span.key { (quoted(name)) } ": " } };
         let comma = if last { "\n" } else { ",\n" };
@@ -61,9 +62,9 @@ impl<'a> ValueLinks<'a> {
         };
         let length = members.len();
         let inside = html! {
-            @for (at, (location, value)) in members.iter().enumerate() {
+            div.members { @for (at, (location, value)) in members.iter().enumerate() {
                 (self.lines(location, value, at + 1 == length))
-            }
+            } }
             div { (indent) (close) (comma) }
         };
         // The style sheet adds the number of members to a folded line, so that the text content stays JSON.

@@ -4,31 +4,37 @@
 use super::postings::{Postings, block_end};
 use crate::events::search;
 use crate::events::store::index::{self, Among};
+use crate::sources;
+use crate::state::State;
 use hooks_core::backoff::Reconnect;
 use hooks_core::db::StoreError;
 use hooks_core::db::{Connection, ConnectionOptions, Target, connect, transaction};
 use hooks_core::event::decode_headers;
 use hooks_filter::Event;
+use hooks_verify::Locations;
 use std::time::{Duration, Instant};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
 /// Events read at a time.
 const PAGE: i64 = 64;
+/// Entries after which they are written, although their block is not complete. Each takes 8 bytes of memory. A block
+/// of GitHub's events has about 600,000.
+const MAX_ENTRIES: usize = 1 << 20;
 /// How often to look for events without a notification.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
-/// After a complete block, the indexer pauses for this multiple of the time that it took. So under load, ingest keeps
+/// While the indexer is behind, it pauses for this multiple of the time that it has worked. So under load, ingest keeps
 /// nine tenths of two processors.
 const REST: u32 = 4;
 /// After a notification, more events are awaited for this long, and indexed together.
 const GATHER: Duration = Duration::from_millis(100);
 
 /// Runs until shutdown. `hint` changes when there may be new events.
-pub async fn run(target: Target, mut hint: watch::Receiver<u64>, shutdown: CancellationToken) {
+pub async fn run(state: State, target: Target, mut hint: watch::Receiver<u64>, shutdown: CancellationToken) {
     let mut pause = Reconnect::default();
     loop {
         let worked = tokio::select! {
-            worked = work(&target, &mut hint) => worked,
+            worked = work(&state, &target, &mut hint) => worked,
             () = shutdown.cancelled() => return,
         };
         if let Err(error) = worked {
@@ -43,7 +49,7 @@ pub async fn run(target: Target, mut hint: watch::Receiver<u64>, shutdown: Cance
     }
 }
 
-async fn work(target: &Target, hint: &mut watch::Receiver<u64>) -> Result<(), StoreError> {
+async fn work(state: &State, target: &Target, hint: &mut watch::Receiver<u64>) -> Result<(), StoreError> {
     let db = connect(target, &ConnectionOptions::service("hooks-inspector index")).await?;
     let (mut more, mut saw_all_at) = (true, Instant::now());
     loop {
@@ -56,7 +62,7 @@ async fn work(target: &Target, hint: &mut watch::Receiver<u64>) -> Result<(), St
         // One block per source in turn, so that a busy source does not delay the others.
         for behind in index::behind(&db, among).await? {
             let began = Instant::now();
-            if transaction(&db, index_block(&db, &behind.source)).await? {
+            if transaction(&db, index_block(state, &db, &behind.source)).await? {
                 more = true;
                 tokio::time::sleep(began.elapsed() * REST).await;
             }
@@ -68,8 +74,9 @@ async fn work(target: &Target, hint: &mut watch::Receiver<u64>) -> Result<(), St
     }
 }
 
-/// Indexes the next events of a source, up to the end of their block. Returns whether that was reached.
-async fn index_block(db: &Connection, source: &str) -> Result<bool, StoreError> {
+/// Indexes the next events of a source, up to the end of their block or [`MAX_ENTRIES`]. Returns whether one of these
+/// was reached.
+async fn index_block(state: &State, db: &Connection, source: &str) -> Result<bool, StoreError> {
     if !index::try_lock(db).await? {
         return Ok(false);
     }
@@ -77,31 +84,46 @@ async fn index_block(db: &Connection, source: &str) -> Result<bool, StoreError> 
     let Some(index::Unindexed { indexed, .. }) = index::behind(db, Among::One(source)).await?.pop() else {
         return Ok(false);
     };
+    let mut locations = sources::store::sources::source_locations(db, source).await?;
+    if let Some(scheme) = state.current().schemes.get(source) {
+        locations.extend(&scheme.locations);
+    }
     let (mut last, mut end, mut postings) = (indexed, None, Postings::default());
-    while end != Some(last) {
+    let mut is_full = false;
+    while !is_full {
         let mut rows = index::page(db, source, last, PAGE).await?;
         if let Some(first) = rows.first() {
             end.get_or_insert(block_end(first.sequence));
         }
         rows.retain(|row| Some(row.sequence) <= end);
         let Some(newest) = rows.last() else { break };
-        for row in &rows {
-            postings.add(row.sequence, &terms(row));
-        }
         last = newest.sequence;
+        let locations = locations.clone();
+        // Parsing large bodies takes a while, which must not hold up requests.
+        let adding = tokio::task::spawn_blocking(move || {
+            rows.iter().for_each(|row| postings.add(row.sequence, &terms(row, &locations)));
+            postings
+        });
+        // The task is cancelled only at shutdown.
+        let Ok(added) = adding.await else { return Ok(false) };
+        postings = added;
+        is_full = end == Some(last) || postings.entry_count() >= MAX_ENTRIES;
     }
     if last == indexed {
         return Ok(false);
     }
     index::add(db, source, last, postings).await?;
-    Ok(end == Some(last))
+    Ok(is_full)
 }
 
-fn terms(row: &index::Raw) -> Vec<search::Term> {
-    let known = [Some(row.event_id.as_str()), row.delivery_id.as_deref(), row.event_type.as_deref()];
-    let known: Vec<&str> = known.into_iter().flatten().collect();
-    let headers = decode_headers(&row.headers);
-    let event =
-        Event { event_type: None, method: "", target: b"", headers: &headers, body: row.body.clone() };
-    search::event_terms(&known, &event, row.has_body)
+fn terms(row: &index::Raw, locations: &Locations) -> Vec<search::Term> {
+    let ids = [&row.event_id, row.delivery_id.as_ref().unwrap_or(&row.event_id)].map(String::as_str);
+    let event = Event {
+        event_type: row.event_type.as_deref(),
+        method: "",
+        target: &row.target,
+        headers: &decode_headers(&row.headers),
+        body: row.body.clone(),
+    };
+    search::event_terms(&ids, &event, row.has_body, locations)
 }

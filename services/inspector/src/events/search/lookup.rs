@@ -1,7 +1,7 @@
 //! Finds events in the search index, newest first.
 
 use super::postings::{BLOCK, EventSet, PIECE, block_end, term_slice};
-use super::{Search, Term, partial};
+use super::{PARTIAL, Search, Term};
 use crate::event_log::store::events::Range;
 use crate::events::store::index::{self, Part};
 use hooks_core::db::Connection;
@@ -9,7 +9,9 @@ use hooks_core::db::StoreError;
 use std::collections::BTreeMap;
 
 /// Blocks read at most in one statement, over all sources.
-const MAX_BLOCKS: i64 = 512;
+const MAX_BLOCKS: i64 = 128;
+/// After a statement that has returned more bytes than this, the next one reads fewer blocks.
+const MAX_BYTES: usize = 8 << 20;
 
 /// Events that can match according to the index: from each range the newest `limit`. The ranges must be indexed.
 pub async fn newest(
@@ -18,8 +20,7 @@ pub async fn newest(
     search: &Search,
     limit: usize,
 ) -> Result<Vec<(String, i64)>, StoreError> {
-    let body_terms =
-        search.body_terms().iter().copied().chain(search.body_terms().first().map(|_| partial()));
+    let body_terms = search.body_terms().iter().copied().chain(search.body_terms().first().map(|_| PARTIAL));
     let mut slices: Vec<i16> =
         search.terms().iter().copied().chain(body_terms).map(term_slice).chain([PIECE]).collect();
     slices.sort_unstable();
@@ -41,7 +42,9 @@ pub async fn newest(
         if ranges.iter().any(|range| !parts.iter().any(|part| part.source == range.source)) {
             index::split_off_unindexed(db, &mut ranges).await?;
         }
-        blocks = (2 * blocks).min(MAX_BLOCKS / ranges.len().max(1) as i64).max(1);
+        let bytes: usize = parts.iter().map(|part| part.terms.len()).sum();
+        blocks = if bytes > MAX_BYTES { blocks / 2 } else { 2 * blocks };
+        blocks = blocks.min(MAX_BLOCKS / ranges.len().max(1) as i64).max(1);
     }
     Ok(found)
 }
@@ -64,7 +67,7 @@ fn in_range<'a>(
     let in_block = |(end, parts): (i64, Vec<&Part>)| {
         let mut found = with_all(&parts, search.body_terms());
         if !search.body_terms().is_empty() {
-            found.join(&with_all(&parts, &[partial()]));
+            found.join(&with_all(&parts, &[PARTIAL]));
         }
         found.keep(&with_all(&parts, search.terms()));
         found.sequences(end)

@@ -1,6 +1,7 @@
-//! Searches events by id, type, and any condition that filters have. The index contains hashes, so its matches are only
-//! candidates. Each one is compared with the event before it is shown.
+//! Searches events by any value, and by any condition that filters have. The index contains hashes, so its matches are
+//! only candidates. Each one is compared with the event before it is shown.
 
+pub mod completion;
 pub mod indexer;
 pub mod lookup;
 pub mod postings;
@@ -8,12 +9,26 @@ mod query;
 mod terms;
 
 pub use query::{Search, search_for};
-pub use terms::{Term, event_terms, partial};
+pub use terms::{PARTIAL, Term, event_terms};
 
-/// Maximum size of an indexed body, in bytes. An event with a longer body, more terms or deeper nesting is marked as
-/// [`partial`], and is a candidate in every search for something in the body.
+use hooks_filter::{Document, Event};
+use hooks_verify::Locations;
+
+/// Maximum size of an indexed body, in bytes. An event with a longer body or deeper nesting is marked as [`PARTIAL`],
+/// and is a candidate in every search for something in the body.
 pub const MAX_INDEXED_BODY: i64 = 256 * 1024;
-/// Maximum number of terms per event. The rest of the body is not indexed.
-pub const MAX_TERMS: usize = 400;
-/// Maximum nesting depth of objects and lists.
-pub const MAX_DEPTH: usize = 12;
+/// Maximum nesting depth of objects and lists. It bounds a recursion.
+pub const MAX_DEPTH: usize = 64;
+
+/// Passes the event to `read` with the credentials in its headers and query masked. Otherwise `query.key^=a` would
+/// reveal a key, one character at a time.
+fn with_masked<T>(
+    event: &Event<'_>,
+    locations: &Locations,
+    read: impl FnOnce(&Event<'_>, &Document) -> T,
+) -> T {
+    let (target, headers) =
+        (locations.target(event.target), locations.masked_headers(event.target, event.headers));
+    let masked = Event { target: target.as_bytes(), headers: &headers, ..event.clone() };
+    read(&masked, &Document::event(&masked))
+}

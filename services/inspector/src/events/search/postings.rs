@@ -2,8 +2,8 @@
 //!
 //! An entry is a number made of a term and an event's place in its block. Entries are sorted, and each is stored as its
 //! distance to the one before, seven bits per byte. So a term that all events have costs a byte per event, and other
-//! terms cost four. The entries of a complete block are divided into slices by the first bits of the term: a search
-//! reads only the slice that its term is in.
+//! terms cost four. A few events are stored as one piece. The entries of more events are divided into slices by the
+//! first bits of the term: a search reads only the slice that its term is in.
 
 use super::Term;
 
@@ -11,6 +11,8 @@ use super::Term;
 pub const BLOCK: i64 = 1 << PLACE_BITS;
 /// The slice number of pieces, which contain all terms of a few events.
 pub const PIECE: i16 = -1;
+/// Hashes begin in the second slice. Most searches also read [`super::PARTIAL`], so it has the first one to itself.
+pub const FIRST_HASH: Term = 1 << (Term::BITS - SLICE_BITS);
 const PLACE_BITS: u32 = 10;
 const SLICE_BITS: u32 = 6;
 
@@ -33,12 +35,16 @@ impl Postings {
         self.0.extend(terms.iter().map(|term| u64::from(*term) << PLACE_BITS | place));
     }
 
+    pub fn entry_count(&self) -> usize {
+        self.0.len()
+    }
+
     pub fn add_stored(&mut self, bytes: &[u8]) {
         self.0.extend(entries(bytes));
     }
 
     /// All entries as one piece.
-    pub fn piece(mut self) -> Vec<u8> {
+    pub fn piece(&mut self) -> Vec<u8> {
         self.0.sort_unstable();
         encode(&self.0)
     }

@@ -1,15 +1,19 @@
-//! A search: words, which are ids or event types, and a filter (`shared/filter`).
+//! A search (`shared/filter`), and the terms with which the index finds its events.
 
-use super::terms::{Term, header_term, value_term, word_term};
+use super::terms::{Term, bare_term, header_term, value_term, word_term};
+use super::with_masked;
 use hooks_api::FieldError;
-use hooks_filter::{Document, Event, Filter, Operator, Search as Short, Term as Part, Test, split_types};
+use hooks_filter::{
+    Event, EventSearch, Operator, Search as Short, Searched, Term as Part, Test, split_types,
+};
+use hooks_verify::Locations;
 
 /// Conditions that must all match.
 #[derive(Debug, Clone, Default)]
 pub struct Search {
-    /// Event ids, delivery ids or event types.
+    /// Event ids, delivery ids or event types. Unlike bare values, they match nothing else.
     words: Vec<String>,
-    filter: Option<Filter>,
+    typed: EventSearch,
     /// Every event that matches has all these terms in the index.
     terms: Vec<Term>,
     /// It also has these, unless its body is indexed only in part.
@@ -17,27 +21,20 @@ pub struct Search {
 }
 
 impl Search {
-    /// Parses what a user typed: the short form of a filter, with or without words, or a filter as JSON. The error is
-    /// shown to them.
+    /// Parses what a user typed: the short form of a filter, with or without bare values, or a filter as JSON. The
+    /// error is shown to them.
     pub fn parse(text: &str) -> Result<Self, FieldError> {
-        if text.trim_start().starts_with('{') {
-            let filter = Filter::parse(text).map_err(|errors| errors.to_string())?;
-            return Ok(Self { filter: Some(filter), ..Self::default() });
+        // A syntax error has its position, and needs no path.
+        if !text.trim_start().starts_with('{') {
+            Short::parse(text).map_err(|error| error.to_string())?;
         }
-        let parts = Short::parse(text).map_err(|error| error.to_string())?.0;
-        let (words, fields): (Vec<_>, Vec<_>) =
-            parts.into_iter().partition(|part| matches!(part, Part::Word(_)));
-        let (in_body, in_head): (Vec<_>, Vec<_>) =
-            fields.iter().partition(|part| matches!(part, Part::Field { path, .. } if path[0] == "body"));
+        let typed = EventSearch::parse(text).map_err(|errors| errors.to_string())?;
+        let is_in_body = |part: &&Part| matches!(part, Part::Field { path, .. } if path[0] == "body");
+        let (in_body, in_head): (Vec<_>, Vec<_>) = typed.conditions().iter().partition(is_in_body);
         let terms = in_head.into_iter().flat_map(condition_terms).collect();
-        let body_terms = in_body.into_iter().flat_map(condition_terms).collect();
-        let filter = (!fields.is_empty()).then(|| Filter::parse(&Short(fields).to_json()?)).transpose();
-        let filter = filter.map_err(|errors| errors.to_string())?;
-        let search = Self { words: Vec::new(), filter, terms, body_terms };
-        Ok(words.into_iter().fold(search, |search, word| match word {
-            Part::Word(word) => search.and(&word),
-            Part::Field { .. } => search,
-        }))
+        let bare_terms = typed.values().iter().map(|value| bare_term(value));
+        let body_terms = in_body.into_iter().flat_map(condition_terms).chain(bare_terms).collect();
+        Ok(Self { words: Vec::new(), typed, terms, body_terms })
     }
 
     /// Adds an event id, a delivery id or an event type.
@@ -48,17 +45,17 @@ impl Search {
     }
 
     pub fn is_empty(&self) -> bool {
-        self.words.is_empty() && self.filter.is_none()
+        self.words.is_empty() && self.typed.is_empty()
     }
 
-    /// Whether [`Search::matches`] needs the event.
-    pub fn has_filter(&self) -> bool {
-        self.filter.is_some()
+    /// Whether [`Search::has_words`] is not enough, and [`Search::matches`] must decide.
+    pub fn needs_event(&self) -> bool {
+        !self.typed.is_empty()
     }
 
     /// Whether a push subscription can have the same conditions.
     pub fn is_filter(&self) -> bool {
-        self.words.is_empty() && self.filter.is_some()
+        self.words.is_empty() && self.typed.values().is_empty() && self.typed.filter().is_some()
     }
 
     pub fn terms(&self) -> &[Term] {
@@ -71,18 +68,24 @@ impl Search {
 
     /// Whether [`Search::matches`] looks at the body.
     pub fn needs_body(&self) -> bool {
-        self.filter.as_ref().is_some_and(Filter::needs_body)
+        self.typed.needs_body()
     }
 
     /// Whether every word is one of these ids and types.
-    pub fn has_words(&self, known: &[&str]) -> bool {
-        self.words.iter().all(|word| {
-            known.iter().any(|text| text == word || split_types(text).any(|event_type| event_type == word))
-        })
+    pub fn has_words(&self, ids: &[&str], event_type: Option<&str>) -> bool {
+        let is_type =
+            |word: &str| event_type.is_some_and(|all| all == word || split_types(all).any(|one| one == word));
+        self.words.iter().all(|word| ids.contains(&word.as_str()) || is_type(word))
     }
 
-    pub fn matches(&self, event: &Event<'_>) -> bool {
-        self.filter.as_ref().is_none_or(|filter| filter.matches(&Document::event(event)))
+    /// Whether the event with these ids matches. `locations` names the credentials that the search must not see.
+    pub fn matches(&self, ids: &[&str], event: &Event<'_>, locations: &Locations) -> bool {
+        let fields = locations.credential_fields();
+        let is_credential = &|name: &str| fields.contains(name);
+        self.has_words(ids, event.event_type)
+            && with_masked(event, locations, |_, document| {
+                self.typed.matches(&Searched { ids, document, is_credential })
+            })
     }
 }
 
@@ -119,7 +122,7 @@ fn condition_terms(part: &Part) -> Vec<Term> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::events::search::event_terms;
+    use crate::events::search::{PARTIAL, event_terms};
 
     #[test]
     fn index_and_comparison_agree() {
@@ -132,8 +135,8 @@ mod tests {
             headers: &headers,
             body: body.to_vec().into(),
         };
-        let known = ["evt_1", "deploy"];
-        let terms = event_terms(&known, &event, true);
+        let (ids, locations) = (["evt_1"], Locations::default());
+        let terms = event_terms(&ids, &event, true, &locations);
         for (query, expected) in [
             ("data.id = evt-1", true),
             ("data.id = evt-2", false),
@@ -155,12 +158,14 @@ mod tests {
             ("!data.nothing?", true),
             ("type = deploy and method = POST and query.b = c", true),
             ("deploy", true),
+            ("evt-1 1.50 b push c", true),
+            ("items", false),
             ("evt_1 and data.id = evt-1", true),
             (r#"{"body": {"data": {"n": {"$lte": 5}}}}"#, true),
             (r#"{"body": {"data": {"n": "5"}}}"#, false),
         ] {
             let search = Search::parse(query).expect(query);
-            assert_eq!(search.has_words(&known) && search.matches(&event), expected, "{query}");
+            assert_eq!(search.matches(&ids, &event, &locations), expected, "{query}");
             let by_index = search.terms().iter().chain(search.body_terms()).all(|term| terms.contains(term));
             assert!(by_index || !expected, "the index lacks: {query}");
             assert!(!by_index || expected || !query.contains(" = "), "the index has: {query}");
@@ -168,16 +173,18 @@ mod tests {
     }
 
     #[test]
-    fn terms_of_hostile_bodies_are_limited() {
+    fn only_deep_and_long_bodies_are_indexed_in_part() {
         let terms = |body: Vec<u8>| {
             let event =
                 Event { event_type: None, method: "POST", target: b"/", headers: &[], body: body.into() };
-            event_terms(&[], &event, true).len()
+            event_terms(&[], &event, true, &Locations::default())
         };
-        assert!(terms(format!("{}1{}", "[".repeat(100), "]".repeat(100)).into()) < 10);
-        let wide = format!("[{}1]", "{\"a\":1},".repeat(100_000));
-        assert!(terms(wide.into()) <= super::super::MAX_TERMS);
-        assert_eq!(terms(b"\xff{".to_vec()), 0);
+        let deep = terms(format!("{}1{}", "[".repeat(100), "]".repeat(100)).into());
+        assert!(deep.len() < 10 && deep.contains(&PARTIAL));
+        assert_eq!(terms(format!("[{}1]", "{\"a\":1},".repeat(100_000)).into()), [PARTIAL]);
+        let wide = terms(format!("{:?}", (0..5_000).collect::<Vec<_>>()).into());
+        assert!(wide.contains(&bare_term("4999")) && !wide.contains(&PARTIAL));
+        assert_eq!(terms(b"\xff{".to_vec()).len(), 0);
     }
 
     #[test]

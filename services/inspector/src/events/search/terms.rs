@@ -1,13 +1,18 @@
-//! Terms of the index: hashes of names, and of names with their values.
+//! Terms of the index: hashes of values, of names, and of names with their values.
 
-use super::{MAX_DEPTH, MAX_INDEXED_BODY, MAX_TERMS};
-use hooks_filter::{Document, Event, split_types};
+use super::postings::FIRST_HASH;
+use super::{MAX_DEPTH, MAX_INDEXED_BODY, with_masked};
+use hooks_filter::{Event, split_types};
+use hooks_verify::Locations;
 use siphasher::sip::SipHasher13;
 use std::borrow::Cow;
 use std::hash::Hasher;
 
-/// A hash of a name, or of a name with its value.
+/// A hash of a value, of a name, or of a name with its value.
 pub type Term = u32;
+
+/// Marks an event whose body is not indexed completely.
+pub const PARTIAL: Term = 0;
 
 /// Collisions only cost a comparison, so the hash needs no secret key.
 fn term(kind: u8, name: &str, value: Option<&str>) -> Term {
@@ -18,7 +23,7 @@ fn term(kind: u8, name: &str, value: Option<&str>) -> Term {
         hasher.write_u8(0);
         hasher.write(canonical(value).as_bytes());
     }
-    hasher.finish() as Term
+    FIRST_HASH + hasher.finish() as Term % (Term::MAX - FIRST_HASH)
 }
 
 /// `1.0` and `1` are the same number, so they get the same term. Adding zero turns `-0` into `0`.
@@ -31,9 +36,9 @@ fn canonical(value: &str) -> Cow<'_, str> {
     }
 }
 
-/// Marks an event whose body is not indexed completely.
-pub fn partial() -> Term {
-    term(b'p', "", None)
+/// A value in any place. Bare values are compared as text, so numbers keep their spelling.
+pub fn bare_term(value: &str) -> Term {
+    term(b'v', value, None)
 }
 
 /// An event id, a delivery id or an event type.
@@ -51,25 +56,34 @@ pub fn value_term(path: &str, value: Option<&str>) -> Term {
     term(b'b', path, value)
 }
 
-/// The terms of an event: all of its ids, types and headers, and those of its body up to [`MAX_TERMS`] in all.
-/// `has_body` is false if the body was too long to be read.
-pub fn event_terms(known: &[&str], event: &Event<'_>, has_body: bool) -> Vec<Term> {
-    let words = known.iter().copied().chain(known.iter().flat_map(|word| split_types(word)));
-    let mut terms: Vec<Term> = words.map(word_term).collect();
-    for (name, value) in event.headers {
-        let name = String::from_utf8_lossy(name).to_ascii_lowercase();
-        let value = String::from_utf8_lossy(value.trim_ascii());
-        terms.extend([header_term(&name, None), header_term(&name, Some(&value))]);
-    }
-    let document = Document::event(event);
-    let fits = has_body && document.body_bytes() as i64 <= MAX_INDEXED_BODY;
-    let is_complete = fits
-        && document.each_value(MAX_DEPTH, &mut |path, value| {
-            terms.push(value_term(path, None));
-            terms.extend(value.map(|value| value_term(path, Some(value))));
-            terms.len() < MAX_TERMS
+/// The terms of an event, sorted. `has_body` is false if the body was too long to be read.
+///
+/// Credentials get no term that a bare value could have. A search ends its page after some number of candidates, so
+/// that would confirm a guess.
+pub fn event_terms(ids: &[&str], event: &Event<'_>, has_body: bool, locations: &Locations) -> Vec<Term> {
+    let types = event.event_type.into_iter().flat_map(|all| split_types(all).chain([all]));
+    let mut terms: Vec<Term> = ids.iter().copied().chain(types).map(word_term).collect();
+    terms.extend(ids.iter().copied().map(bare_term));
+    let fields = locations.credential_fields();
+    with_masked(event, locations, |event, document| {
+        for (name, value) in event.headers {
+            let name = String::from_utf8_lossy(name).to_ascii_lowercase();
+            let value = String::from_utf8_lossy(value.trim_ascii());
+            terms.extend([header_term(&name, None), header_term(&name, Some(&value))]);
+        }
+        let fits = has_body && document.body_bytes() as i64 <= MAX_INDEXED_BODY;
+        document.each_bare_value(&|name| !fits || fields.contains(name), &mut |value| {
+            terms.push(bare_term(value));
+            true
         });
-    terms.extend((!is_complete).then(partial));
+        let is_complete = fits
+            && document.each_value(MAX_DEPTH, &mut |path, value| {
+                terms.push(value_term(path, None));
+                terms.extend(value.map(|value| value_term(path, Some(value))));
+                true
+            });
+        terms.extend((!is_complete).then_some(PARTIAL));
+    });
     terms.sort_unstable();
     terms.dedup();
     terms

@@ -1,10 +1,13 @@
 //! Reads and fills the search index. `search/postings.rs` explains its rows.
 
 use crate::event_log::store::events::Range;
-use crate::events::search::postings::{PIECE, Postings, block_end};
+use crate::events::search::postings::{BLOCK, PIECE, Postings, block_end};
 use bytes::Bytes;
 use hooks_core::db::{Connection, FromRow, StoreError};
 use hooks_core::event_days::{DaySpan, day_after};
+
+/// The size of a block's pieces above which they are divided into slices, in bytes. Every search reads all pieces.
+const MAX_PIECE_BYTES: i64 = 256 * 1024;
 
 hooks_core::statements! {
     /// Both end with the transaction, because a pooler passes sessions on. The commit need not wait for the disk: a
@@ -16,12 +19,17 @@ hooks_core::statements! {
     /// The events of source $1 after sequence $2 that were received in [$3, $4), oldest first, at most $5, with bodies
     /// up to $6 bytes.
     PAGE =
-        "select sequence, event_id, delivery_id, event_type, headers, octet_length(body) <= $6::bigint as has_body,
+        "select sequence, event_id, delivery_id, event_type, target, headers,
+             octet_length(body) <= $6::bigint as has_body,
              case when octet_length(body) > $6::bigint then ''::bytea else body end as body
          from hooks_relay.events
          where source = $1 and sequence > $2 and received_at >= $3 and received_at < $4
          order by sequence limit $5";
-    /// Removes the pieces of source $1 from sequence $2 to $3, because their block is complete.
+    /// The size of the pieces of source $1 from sequence $2 to $3.
+    PIECE_BYTES =
+        "select coalesce(sum(octet_length(terms)), 0) as bytes from hooks_relay.search_terms
+         where source = $1 and slice = -1 and last_sequence >= $2 and last_sequence <= $3";
+    /// Removes the pieces of source $1 from sequence $2 to $3, to divide them into slices.
     TAKE_PIECES =
         "delete from hooks_relay.search_terms
          where source = $1 and slice = -1 and last_sequence >= $2 and last_sequence <= $3
@@ -29,7 +37,7 @@ hooks_core::statements! {
     /// Adds the slices $2 with the terms $4 of source $1, up to sequence $3.
     ADD =
         "insert into hooks_relay.search_terms (source, slice, last_sequence, terms, format)
-         select $1, slice, $3, terms, 2 from unnest($2::smallint[], $4::bytea[]) as one (slice, terms)
+         select $1, slice, $3, terms, 3 from unnest($2::smallint[], $4::bytea[]) as one (slice, terms)
          on conflict do nothing";
     /// For each source $1, the last indexed sequence in the block of sequence $2 or in an earlier one, or 0.
     INDEXED =
@@ -88,6 +96,7 @@ pub struct Raw {
     pub event_id: String,
     pub delivery_id: Option<String>,
     pub event_type: Option<String>,
+    pub target: Vec<u8>,
     pub headers: Vec<u8>,
     /// False if the body is too long to be indexed, and therefore empty.
     pub has_body: bool,
@@ -104,15 +113,18 @@ pub async fn page(db: &Connection, source: &str, after: i64, limit: i64) -> Resu
 
 /// Adds the entries of events up to sequence `last`. Call this in a transaction.
 pub async fn add(db: &Connection, source: &str, last: i64, mut postings: Postings) -> Result<(), StoreError> {
-    let (slices, terms) = if last == block_end(last) {
-        let first = last - (crate::events::search::postings::BLOCK - 1);
+    let first = block_end(last) - (BLOCK - 1);
+    let piece = postings.piece();
+    let stored = db.row(PIECE_BYTES, &[&source, &first, &last]).await?;
+    let stored: i64 = stored.map_or(Ok(0), |row| row.try_get("bytes"))?;
+    let (slices, terms) = if last == block_end(last) || stored + piece.len() as i64 > MAX_PIECE_BYTES {
         for row in db.rows(TAKE_PIECES, &[&source, &first, &last]).await? {
             postings.add_stored(row.try_get("terms")?);
         }
         let terms = postings.slices();
         ((0..).take(terms.len()).collect(), terms)
     } else {
-        (vec![PIECE], vec![postings.piece()])
+        (vec![PIECE], vec![piece])
     };
     db.run(ADD, &[&source, &slices, &last, &terms]).await?;
     Ok(())

@@ -1,5 +1,5 @@
--- Sources with events that are not indexed yet. The newest row of the index is a piece, or one of the first slice of a
--- complete block. $1 is a source, or null for all. With $2, only sources with an event in the last ten seconds.
+-- Sources with events that are not indexed yet. The newest row of the index is a piece, or belongs to the first
+-- slice. $1 is a source, or null for all. With $2, only sources with an event in the last ten seconds.
 select h.source, coalesce(i.last_sequence, 0) as indexed
 from hooks_relay.source_heads h
 left join lateral (

@@ -52,7 +52,7 @@ pub fn page(context: &RequestContext, sources: &[Source]) -> Response {
             h2 { "Get events in your app while you develop" } div.command { (copyable("forward", &forward)) }
         }
         @if context.caller.is_admin() { li.card { (connect_step(context)) } }
-    } };
+    } p { "The " a href="/help" { "guide" } " explains these steps, and what comes next." } };
     page_with(context, "Waiting for your first event", listening, content)
 }
 

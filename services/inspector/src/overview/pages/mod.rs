@@ -1,50 +1,54 @@
 //! The first page: whether everything is fine, and where to look if not.
 
 pub mod first_run;
+mod routes;
 
 use super::api;
+use crate::http::caller::VisibleSources;
 use crate::http::error::Error;
 use crate::http::{RequestContext, Response, encode};
 use crate::push::api::subscriptions::visible as visible_subscriptions;
-use crate::push::pages::status::{Problem, Row, StatusList, is_failing, problem};
+use crate::push::pages::status::{Problem, Row, StatusList, is_failing, problem, success_tile, urgency};
 use crate::push::store::deliveries::DeliveryFilter;
+use crate::push::store::status::Success;
 use crate::sources::api::sources::{received, visible};
 use crate::sources::pages::rejected::stored;
-use crate::sources::pages::sources::provider;
 use crate::sources::pages::status::attention;
 use crate::sources::store::rejected::{MAX_STORED, Recent};
 use crate::sources::store::sources::IngestProblem;
 use crate::ui::layout::{finding, page_with, sentence};
+use crate::ui::period;
 use crate::ui::phrases::counted;
 use crate::ui::plot::{self, Span, Unit};
-use crate::ui::words::{Tone, count, duration, grouped, status, when, when_or};
+use crate::ui::words::{Tone, count, duration, grouped, prose, status, when};
 use crate::{push, sources};
-use hooks_api::overview::{Overview, Process};
+use hooks_api::overview::{Overview, Period, Process};
+use hooks_api::push::Subscription;
 use hooks_api::sources::Source;
 use hooks_api::{DeliveryState, SubscriptionState};
 use hooks_core::config::SYSTEM_SOURCE;
 use maud::{Markup, html};
 use std::collections::{BTreeSet, HashMap};
-use time::Duration;
 
 /// Failed deliveries are counted up to this number.
 const MAX_COUNT: i64 = 10_000;
-/// Findings that are shown at once, and rows of each table.
+/// Ingest deletes rejected requests after this period.
+const REJECTIONS_KEPT: Period = Period::Day;
+/// Findings that are shown at once, and at most after unfolding.
 const MAX_FINDINGS: usize = 5;
-const MAX_ROWS: usize = 8;
+const MAX_UNFOLDED: usize = 50;
 
 /// Everything that the page shows, as far as the caller may see it.
 struct Status {
-    /// `hour` or `day`.
-    span: &'static str,
+    period: Period,
     overview: Overview,
     sources: Vec<Source>,
-    /// Events per source in the span.
+    /// Events per source in the period.
     received: HashMap<String, i64>,
     rejected: Vec<Recent>,
-    statuses: StatusList,
-    /// Whether there are subscriptions, but none for the relay's own events.
-    lacks_alerts: bool,
+    /// All subscriptions, the most urgent first.
+    subscriptions: Vec<Subscription>,
+    success: Success,
 }
 
 pub async fn show(context: RequestContext) -> Result<Response, Error> {
@@ -52,31 +56,33 @@ pub async fn show(context: RequestContext) -> Result<Response, Error> {
     if first_run::is_waiting(&sources) {
         return Ok(first_run::page(&context, &sources));
     }
-    // The relay's own events are not what users look for here.
-    sources.retain(|source| source.name != SYSTEM_SOURCE);
-    let day = context.query.get("span") == Some("day");
-    let (name, length) = if day { ("day", Duration::DAY) } else { ("hour", Duration::HOUR) };
-    let span = Span::last(length);
-    let overview = api::read(&context, context.query.deserialize()?).await?;
-    let subscriptions = visible_subscriptions(&context, None).await?;
-    let lacks_alerts = !subscriptions.is_empty()
-        && subscriptions.iter().all(|subscription| subscription.source != SYSTEM_SOURCE);
-    let statuses = StatusList::load(&context, subscriptions).await?;
+    let period = period::chosen(&context, Period::Hour);
+    let (overview, span) = api::read(&context, period).await?;
+    let mut subscriptions = visible_subscriptions(&context, None).await?;
+    subscriptions.sort_by(|a, b| urgency(a).cmp(&urgency(b)));
+    let since = |period| span.to - period::length(period);
     let db = context.connection().await?;
-    let received = received(&db, &sources::store::sources::heads(&db).await?, span.from).await?;
+    let received = received(&db, &sources::store::sources::heads(&db).await?, since(period)).await?;
+    let only = (context.caller.visible_sources() != VisibleSources::All).then_some(subscriptions.as_slice());
+    let success = push::store::status::success(&db, only, since(period)).await?;
     let rejected = if context.caller.is_admin() {
-        sources::store::rejected::recent(&db, span.from).await?
+        sources::store::rejected::recent(&db, since(period.min(REJECTIONS_KEPT))).await?
     } else {
         Vec::new()
     };
     drop(db);
-    let now = Status { span: name, overview, sources, received, rejected, statuses, lacks_alerts };
+    let routes = routes::show(&context, &sources, &subscriptions, &received, period).await?;
+    // The relay's own events are not what users look for here.
+    sources.retain(|source| source.name != SYSTEM_SOURCE);
+    let now = Status { period, overview, sources, received, rejected, subscriptions, success };
+    // A week has seven times the samples of a day, and changes slowly.
+    let refresh_seconds = if period == Period::Week { 60 } else { 15 };
     let content = html! {
-        section id="status" data-fresh="15" {
+        section id="status" data-fresh=(refresh_seconds) {
             (now.findings(&context).await?)
             (now.tiles(&context))
         }
-        div.plots id="plots" data-fresh="15" {
+        div.plots id="plots" data-fresh=(refresh_seconds) {
             (plot::lines(
                 "Events per minute",
                 &now.overview.ingest_rate,
@@ -88,45 +94,42 @@ pub async fn show(context: RequestContext) -> Result<Response, Error> {
                 (plot::line("Pending deliveries", &now.overview.pending_series, Unit::Number, span))
             }
         }
-        div.columns id="lists" data-fresh="15" {
-            section { h2 { "Sources" } (now.source_table()) }
-            section { h2 { "Subscriptions" } (now.subscription_table(&context)) }
-        }
+        section id="routes" data-fresh=(refresh_seconds) { (routes) }
         @if context.caller.is_admin() { (now.services(span)) }
     };
-    let spans = html! { nav.group aria-label="Period" {
-        a.button href="/" aria-current=[(!day).then_some("true")] { "1 hour" }
-        a.button href="/?span=day" aria-current=[day.then_some("true")] { "24 hours" }
-    } };
-    Ok(page_with(&context, "Overview", spans, content))
+    Ok(page_with(&context, "Overview", period::links("/", "", period), content))
 }
 
 impl Status {
     fn pending(&self) -> i64 {
-        let visible = || self.statuses.rows.iter().map(Row::pending).sum();
-        self.overview.pending.unwrap_or_else(visible)
+        self.overview.pending.unwrap_or_else(|| self.subscriptions.iter().map(Subscription::pending).sum())
     }
 
     fn failed(&self) -> i64 {
-        self.overview
-            .failed
-            .unwrap_or_else(|| self.statuses.rows.iter().map(|row| row.subscription.failed).sum())
+        let visible = || self.subscriptions.iter().map(|subscription| subscription.failed).sum();
+        self.overview.failed.unwrap_or_else(visible)
+    }
+
+    /// Whether there are subscriptions, but none for the relay's own events.
+    fn lacks_alerts(&self) -> bool {
+        !self.subscriptions.is_empty()
+            && self.subscriptions.iter().all(|subscription| subscription.source != SYSTEM_SOURCE)
     }
 
     /// What needs attention, or one line that says that nothing does.
     async fn findings(&self, context: &RequestContext) -> Result<Markup, Error> {
+        let troubled = self.subscriptions.iter().filter(|subscription| problem(subscription).is_some());
+        let statuses =
+            StatusList::load(context, troubled.clone().take(MAX_UNFOLDED).cloned().collect()).await?;
+        let unlisted = troubled.count() - statuses.rows.len();
         let mut problems = Vec::new();
-        for row in self.statuses.rows.iter().filter(|row| problem(&row.subscription).is_some()) {
+        for row in &statuses.rows {
             // The last response takes a query, so only the visible lines have it.
             let detailed = problems.len() < MAX_FINDINGS;
             problems.push(subscription_problem(context, row, detailed).await?);
         }
-        let failed = self
-            .statuses
-            .rows
-            .iter()
-            .filter(|row| problem(&row.subscription) == Some(Problem::Failed))
-            .count();
+        let failed =
+            statuses.rows.iter().filter(|row| problem(&row.subscription) == Some(Problem::Failed)).count();
         // A missing service may be why receivers get nothing, so it must not be folded away behind them.
         let at = failed.min(MAX_FINDINGS - 1);
         problems.splice(at..at, self.service_problems());
@@ -138,15 +141,12 @@ impl Status {
         }
         problems.extend(attention(context, &self.sources));
         problems.extend(self.rejected.iter().map(|recent| self.rejection_problem(recent)));
-        let resting = self.statuses.rows.iter().filter(|row| {
-            row.subscription.state == SubscriptionState::Paused && row.subscription.failed == 0
-        });
-        let paused: Vec<Markup> = resting.map(paused).collect();
-        let total = problems.len();
+        let total = problems.len() + unlisted;
+        problems.truncate(MAX_UNFOLDED);
         let (first, rest) = problems.split_at(total.min(MAX_FINDINGS));
         Ok(html! {
             ul.findings.named {
-                @if total == 0 { (self.no_problems(paused.len())) }
+                @if total == 0 { (self.no_problems()) }
                 @else { li { h2 {
                     (counted(total as i64, "thing"))
                     @if total == 1 { " needs attention" }
@@ -154,11 +154,12 @@ impl Status {
                 } } }
                 @for line in first { (line) }
                 @if !rest.is_empty() { li { details {
-                    summary { "and " (rest.len()) " more" } ul.findings { @for line in rest { (line) } }
+                    summary { "and " (grouped((total - first.len()) as i64)) " more" }
+                    ul.findings { @for line in rest { (line) } }
+                    @if total > problems.len() { p.hint { "Only the first " (MAX_UNFOLDED) " are listed." } }
                 } } }
-                @for line in &paused { (line) }
             }
-            @if self.lacks_alerts && context.caller.is_admin() {
+            @if self.lacks_alerts() && context.caller.is_admin() {
                 p.hint {
                     "No alert is sent when a receiver fails. "
                     a href="/push?new=1&source=hooks.system" { "Send alerts to a chat or another URL" } "."
@@ -167,15 +168,17 @@ impl Status {
         })
     }
 
-    fn no_problems(&self, paused: usize) -> Markup {
-        let active =
-            self.statuses.rows.iter().filter(|row| row.subscription.state == SubscriptionState::Active);
-        let pending: i64 = active.map(Row::pending).sum();
+    fn no_problems(&self) -> Markup {
+        let (active, paused): (Vec<_>, Vec<_>) = self
+            .subscriptions
+            .iter()
+            .partition(|subscription| subscription.state == SubscriptionState::Active);
+        let pending: i64 = active.into_iter().map(Subscription::pending).sum();
         let (tone, text) = match pending {
-            _ if self.statuses.rows.is_empty() => {
+            _ if self.subscriptions.is_empty() => {
                 (Tone::Good, "Events arrive. No subscription sends them on.".to_owned())
             }
-            0 if paused > 0 => (Tone::Good, "Nothing needs attention.".to_owned()),
+            0 if !paused.is_empty() => (Tone::Good, "Nothing needs attention.".to_owned()),
             0 => (Tone::Good, "Everything received has been delivered.".to_owned()),
             n => {
                 let longest = self.overview.oldest_due_seconds.map(duration);
@@ -208,7 +211,7 @@ impl Status {
             found.push(finding(Tone::Bad, words, details()));
         }
         let has_worker = processes.iter().any(|process| process.service == "push-worker");
-        if self.overview.pending.is_some() && !has_worker && !self.statuses.rows.is_empty() {
+        if self.overview.pending.is_some() && !has_worker && !self.subscriptions.is_empty() {
             let words =
                 html! { strong { "push-worker" } " Not running. Deliveries wait until it is started." };
             found.push(finding(Tone::Bad, words, details()));
@@ -222,7 +225,7 @@ impl Status {
         let source = encode(&recent.source);
         let words = html! {
             strong { a href=(format!("/sources/{source}")) { (recent.source) } }
-            " " (total) " " (requests) " rejected in the last " (self.span) "."
+            " " (total) " " (requests) " rejected in the last " (self.period.min(REJECTIONS_KEPT).as_str()) "."
             @if let Some(reason) = &recent.reason { " " (sentence(reason)) }
         };
         let link =
@@ -231,18 +234,19 @@ impl Status {
     }
 
     fn tiles(&self, context: &RequestContext) -> Markup {
-        let last = if self.span == "day" { "24h" } else { "1h" };
+        let hours = period::length(self.period).whole_hours();
         let events: i64 = self.sources.iter().filter_map(|source| self.received.get(&source.name)).sum();
         let rejected: i64 = self.rejected.iter().map(|recent| recent.count).sum();
         let more = if self.rejected.iter().any(|recent| recent.count >= MAX_STORED) { "+" } else { "" };
         let failed = self.failed();
         let tile = |path: &str, class: &str, n: &str, name: &str, when: &str| {
             html! { a class=(format!("tile {class}")) href=(path) {
-                b { (n) } span { (name) } @if !when.is_empty() { small { "last " (when) } }
+                b { (n) } span { (name) } @if !when.is_empty() { small { "past " (when) } }
             } }
         };
         html! { div.tiles {
-            (tile(&format!("/events?last={last}"), "", &grouped(events), "Events received", self.span))
+            (tile(&format!("/events?last={hours}h"), "", &grouped(events), "Events received", self.period.as_str()))
+            (success_tile(self.success.succeeded, self.success.attempts))
             (tile("/deliveries?state=pending", "", &grouped(self.pending()), "Pending", ""))
             (tile(
                 "/deliveries?state=failed",
@@ -257,49 +261,10 @@ impl Status {
                     if rejected > 0 { "wait" } else { "" },
                     &format!("{}{more}", grouped(rejected)),
                     "Rejected",
-                    self.span,
+                    self.period.min(REJECTIONS_KEPT).as_str(),
                 ))
             }
         } }
-    }
-
-    fn source_table(&self) -> Markup {
-        let mut sources: Vec<&Source> = self.sources.iter().collect();
-        sources.sort_by_key(|source| std::cmp::Reverse(source.last_received_at));
-        html! {
-            div.card.scroll { table {
-                thead { tr {
-                    th { "Source" } th { "Provider" } th { "Last event" } th.num { "Last " (self.span) }
-                } }
-                tbody { @for source in sources.iter().take(MAX_ROWS) { tr {
-                    td.lead { a href=(format!("/sources/{}", encode(&source.name))) { (source.name) } }
-                    td { (provider(source)) }
-                    td { (when_or(source.last_received_at.map(|at| at.0), "never")) }
-                    td.num { (self.received.get(&source.name).map_or("–".to_owned(), |n| grouped(*n))) }
-                } } }
-            } }
-            @if sources.len() > MAX_ROWS { p { a href="/sources" { "All " (sources.len()) " sources" } } }
-        }
-    }
-
-    fn subscription_table(&self, context: &RequestContext) -> Markup {
-        let rows = &self.statuses.rows;
-        html! {
-            div.card.scroll { table {
-                thead { tr { th { "Subscription" } th { "Source" } th { "Status" } } }
-                tbody {
-                    @for row in rows.iter().take(MAX_ROWS) { tr {
-                        td.lead { a href=(row.path()) { (row.subscription.settings.name) } }
-                        td { (row.subscription.source) }
-                        td.wrap { (status(row.tone, row.words())) }
-                    } }
-                    @if rows.is_empty() { tr {
-                        td.none colspan="3" { (crate::push::pages::subscriptions::empty_message(context)) }
-                    } }
-                }
-            } }
-            @if rows.len() > MAX_ROWS { p { a href="/push" { "All subscriptions" } } }
-        }
     }
 
     fn services(&self, span: Span) -> Markup {
@@ -347,7 +312,7 @@ fn ingest_problem(problem: &IngestProblem) -> Markup {
     let words = html! {
         strong { (problem.name) }
         @if problem.is_outbox { " Outbox is failing: " } @else { " Recovery failed: " }
-        (problem.problem.trim_end_matches('.')) "."
+        (prose(problem.problem.trim_end_matches('.'))) "."
         @if !problem.is_outbox { " Retry with " code { "hooksctl sources recover " (problem.name) } "." }
     };
     finding(Tone::Bad, words, html! {})
@@ -377,19 +342,11 @@ async fn subscription_problem(context: &RequestContext, row: &Row, detailed: boo
         @if let Some(last) = &newest && let Some(at) = last.completed_at {
             @match (last.last_status, &last.last_error) {
                 (Some(status), _) => { " Last response: " (status) ", " (when(at)) "." },
-                (None, Some(error)) => { " Last attempt: " (error) ", " (when(at)) "." },
+                (None, Some(error)) => { " Last attempt: " (prose(error)) ", " (when(at)) "." },
                 (None, None) => {},
             }
         }
         @if is_failing(subscription) { " " (row.words()) }
     };
     Ok(finding(Tone::Bad, words, review))
-}
-
-fn paused(row: &Row) -> Markup {
-    finding(
-        Tone::Idle,
-        html! { strong { a href=(row.path()) { (row.subscription.settings.name) } } " " (row.message) },
-        html! {},
-    )
 }

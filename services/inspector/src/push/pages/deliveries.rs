@@ -1,6 +1,8 @@
 //! The list of deliveries, and retrying or cancelling selected ones.
 
 use super::outcome;
+use crate::event_log::store::events::ListPosition;
+use crate::event_log::titles::Titles;
 use crate::http::error::Error;
 use crate::http::{RequestContext, Response};
 use crate::push::api::deliveries::page as read_page;
@@ -12,6 +14,7 @@ use crate::ui::list_controls::{choose, periods, select_all, select_all_label};
 use crate::ui::words::{count, when};
 use hooks_api::push::{Delivery, DeliveryQuery, Subscription};
 use hooks_api::{DeliveryState, Page};
+use hooks_core::db::Connection;
 use maud::{Markup, html};
 use std::cmp::Reverse;
 
@@ -33,12 +36,34 @@ pub async fn list(context: RequestContext) -> Result<Response, Error> {
     let Page { items: mut found, next } = read_page(&context, query).await?;
     // Deliveries of the same moment have no order, but events do.
     found.sort_by_key(|delivery| Reverse((delivery.received_at, delivery.sequence)));
+    let titles = titles(&context, &*context.connection().await?, &found).await?;
     let content = html! {
         (filters(&context, &subscriptions, &sources))
         @if context.caller.is_admin() { (bulk_link(&context, &subscriptions)) }
-        (table(&context, &found, next.as_deref(), subscriptions.is_empty()))
+        (table(&context, &found, &titles, next.as_deref(), subscriptions.is_empty()))
     };
     Ok(page(&context, "Deliveries", content))
+}
+
+/// The titles of the deliveries' events.
+pub async fn titles(context: &RequestContext, db: &Connection, rows: &[Delivery]) -> Result<Titles, Error> {
+    let position = |row: &Delivery| ListPosition {
+        at: row.received_at.0,
+        source: row.source.clone(),
+        sequence: row.sequence,
+    };
+    let events: Vec<ListPosition> = rows.iter().map(position).collect();
+    Titles::read(db, &context.state.schemes, &events).await
+}
+
+/// A link to a delivery that names its event: `invoice.paid · stripe/12`.
+pub fn link(row: &Delivery, titles: &Titles) -> Markup {
+    html! { a href=(format!("/deliveries/{}", row.id)) {
+        @match titles.get(&row.source, row.sequence) {
+            Some(title) => { (title.name) span.fact { " · " (row.source) "/" (row.sequence) } },
+            None => { (row.source) "/" (row.sequence) },
+        }
+    } }
 }
 
 fn filters(context: &RequestContext, subscriptions: &[Subscription], sources: &[String]) -> Markup {
@@ -94,7 +119,13 @@ fn bulk_link(context: &RequestContext, subscriptions: &[Subscription]) -> Markup
     } } }
 }
 
-fn table(context: &RequestContext, rows: &[Delivery], next: Option<&str>, no_subscription: bool) -> Markup {
+fn table(
+    context: &RequestContext,
+    rows: &[Delivery],
+    titles: &Titles,
+    next: Option<&str>,
+    no_subscription: bool,
+) -> Markup {
     let admin = context.caller.is_admin();
     let can = |row: &Delivery| admin && matches!(row.state, DeliveryState::Failed | DeliveryState::Pending);
     html! { form method="post" action="/deliveries/retry" {
@@ -108,11 +139,9 @@ fn table(context: &RequestContext, rows: &[Delivery], next: Option<&str>, no_sub
                 @for row in rows { tr {
                     @if admin { td.pick { @if can(row) {
                         input type="checkbox" name="id" value=(row.id)
-                            aria-label=(format!("Select {} #{}", row.source, row.sequence));
+                            aria-label=(format!("Select {}/{}", row.source, row.sequence));
                     } } }
-                    td.first {
-                        a href=(format!("/deliveries/{}", row.id)) { (row.source) " #" (row.sequence) }
-                    }
+                    td.first { (link(row, titles)) }
                     td.source { (row.subscription_name) }
                     td.result { (outcome::delivery_summary(row)) }
                     td.num data-l="attempts" { (row.attempts) }

@@ -18,6 +18,9 @@ use maud::{Markup, html};
 pub async fn show(context: RequestContext) -> Result<Response, Error> {
     let found = find(&context).await?;
     let delivery = &found.delivery;
+    let titles =
+        super::deliveries::titles(&context, &*context.connection().await?, std::slice::from_ref(delivery))
+            .await?;
     let is_open = !delivery.state.is_final();
     let refresh_seconds = if is_open { 2 } else { 15 };
     let content = html! { div.event {
@@ -25,6 +28,7 @@ pub async fn show(context: RequestContext) -> Result<Response, Error> {
             ul.findings { (outcome::line(&context, &found, true)) }
         }
         p.about {
+            @if let Some(title) = titles.get(&delivery.source, delivery.sequence) { span { (title) } }
             span { "received " (when(delivery.received_at)) ", " (exact(delivery.received_at)) }
             @if delivery.replayed { span { "retried" } }
         }
@@ -35,7 +39,7 @@ pub async fn show(context: RequestContext) -> Result<Response, Error> {
         section id="attempts" data-fresh=(refresh_seconds) { h2 { "Attempts" } (history(&found)) }
         details id="details" { summary { "Details" } (facts(&found)) }
     } };
-    let title = format!("{} #{} → {}", delivery.source, delivery.sequence, delivery.subscription_name);
+    let title = format!("{}/{} → {}", delivery.source, delivery.sequence, delivery.subscription_name);
     Ok(detail(&context, ("Deliveries", "/deliveries"), &title, content))
 }
 

@@ -38,7 +38,7 @@ fn examples(source: &str, events: &[ExampleEvent]) -> Markup {
     html! { div.examples { @for event in events {
         small {
             a href=(event_path(source, event.sequence, "")) {
-                "#" (event.sequence) " " (event.event_type.as_deref().unwrap_or_default())
+                (source) "/" (event.sequence) " " (event.event_type.as_deref().unwrap_or_default())
             }
             " " (when(event.received_at.0)) " "
         }

@@ -79,7 +79,7 @@ fn event(source: &str, event: &PreviewedEvent) -> Markup {
     };
     let words = html! {
         strong { a href=(event_path(source, event.sequence, "")) target="_blank" {
-            "#" (event.sequence) " " (event.event_type.as_deref().unwrap_or_default())
+            (source) "/" (event.sequence) " " (event.event_type.as_deref().unwrap_or_default())
         } }
         " " small { (when(event.received_at)) }
         (result)

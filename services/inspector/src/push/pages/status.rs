@@ -8,7 +8,7 @@ use crate::push::store::status::Activity;
 use crate::ui::fields::{button, filter_text};
 use crate::ui::layout::finding;
 use crate::ui::phrases::counted;
-use crate::ui::words::{Tone, count, duration, percent, status};
+use crate::ui::words::{Tone, count, duration, percent, prose, status};
 use hooks_api::push::Subscription;
 use hooks_api::{DeliveryState, SubscriptionState};
 use maud::{Markup, Render, html};
@@ -29,7 +29,7 @@ pub struct Row {
     metrics: Activity,
 }
 
-/// Subscriptions with their status: those that need attention first, then those with the longest backlog.
+/// Subscriptions with their status: sorted by [`urgency`].
 #[derive(Debug)]
 pub struct StatusList {
     pub rows: Vec<Row>,
@@ -54,6 +54,13 @@ pub fn problem(subscription: &Subscription) -> Option<Problem> {
     }
 }
 
+/// Sorts subscriptions: problems first, then paused ones, then the longest backlog.
+pub fn urgency(subscription: &Subscription) -> impl Ord {
+    let problem = problem(subscription);
+    let is_active = subscription.state == SubscriptionState::Active;
+    (problem.is_none(), problem, is_active, -subscription.pending(), subscription.settings.name.as_str())
+}
+
 pub fn is_failing(subscription: &Subscription) -> bool {
     subscription.state == SubscriptionState::Active
         && subscription.failing_since.is_some()
@@ -63,7 +70,7 @@ pub fn is_failing(subscription: &Subscription) -> bool {
 /// Links to the delivery that holds up an ordered subscription, if there is one.
 pub fn blocker(subscription: &Subscription, metrics: &Activity) -> Markup {
     html! { @if let Some((id, sequence)) = metrics.blocked_by.as_ref().zip(metrics.blocked_by_sequence) {
-        " Blocked by " a href=(format!("/deliveries/{id}")) { (subscription.source) " #" (sequence) } "."
+        " Blocked by " a href=(format!("/deliveries/{id}")) { (subscription.source) "/" (sequence) } "."
     } }
 }
 
@@ -100,14 +107,7 @@ fn tone(subscription: &Subscription, workers: usize) -> Tone {
 
 impl StatusList {
     pub async fn load(context: &RequestContext, mut all: Vec<Subscription>) -> Result<Self, Error> {
-        all.sort_by_key(|subscription| {
-            (
-                problem(subscription).is_none(),
-                problem(subscription),
-                -(subscription.pending()),
-                subscription.settings.name.clone(),
-            )
-        });
+        all.sort_by(|a, b| urgency(a).cmp(&urgency(b)));
         let hidden = all.len().saturating_sub(MAX_ROWS);
         all.truncate(MAX_ROWS);
         let statuses = push::status::read(&*context.connection().await?, &all).await?;
@@ -165,7 +165,7 @@ impl StatusList {
             } }
             @if self.hidden > 0 { p.faint {
                 "The other " (counted(self.hidden as i64, "subscription"))
-                " are up to date or have a shorter backlog."
+                " are less urgent."
             } }
         }
     }
@@ -191,7 +191,7 @@ impl Row {
 
     /// The status, with a link to what blocks the subscription.
     pub fn words(&self) -> Markup {
-        html! { (self.message) (blocker(&self.subscription, &self.metrics)) }
+        html! { (prose(&self.message)) (blocker(&self.subscription, &self.metrics)) }
     }
 
     fn tiles(&self, context: &RequestContext) -> Markup {
@@ -234,13 +234,11 @@ impl Row {
                     b { (count(subscription.failed, MAX_COUNT)) } span { "Failed" }
                 }
                 div.tile { b { (longest.map_or("–".to_owned(), duration)) } span { "Longest wait" } }
-                div.tile {
-                    b { (percent(metrics.succeeded, metrics.attempts)) }
-                    span { "Success rate of " (counted(metrics.attempts, "attempt")) }
-                }
+                (success_tile(metrics.succeeded, metrics.attempts))
                 div.tile {
                     b { (millis(metrics.median_ms)) }
-                    span { "Median response, 95% within " (millis(metrics.p95_ms)) }
+                    span { "Median response" }
+                    @if metrics.p95_ms.is_some() { small { "95% within " (millis(metrics.p95_ms)) } }
                 }
                 div.tile {
                     b { (metrics.in_flight) " of " (subscription.window) } span { "Requests in progress" }
@@ -248,6 +246,15 @@ impl Row {
             }
         }
     }
+}
+
+/// The share of recent attempts that succeeded.
+pub fn success_tile(succeeded: i64, attempts: i64) -> Markup {
+    html! { div.tile {
+        b { (percent(succeeded, attempts)) }
+        span { "Success rate" }
+        small { @if attempts == 0 { "no recent attempts" } @else { "of " (counted(attempts, "recent attempt")) } }
+    } }
 }
 
 fn millis(ms: Option<f64>) -> String {

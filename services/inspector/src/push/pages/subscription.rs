@@ -2,6 +2,7 @@
 
 use super::status::StatusList;
 use super::{destination, filter_preview, outcome, settings_form};
+use crate::event_log::titles::Titles;
 use crate::http::error::Error;
 use crate::http::{Pairs, RequestContext, Response, encode};
 use crate::push::api::subscriptions::{change as change_settings, find, notes, shown_url};
@@ -9,20 +10,20 @@ use crate::push::explain::cause;
 use crate::push::filter::{self, DEFAULT_EVENTS};
 use crate::push::store;
 use crate::push::store::deliveries::DeliveryFilter;
-use crate::sources::store::samples;
+use crate::sources::series::{self, Summary};
 use crate::ui::fields::{button, copyable, filter_text};
 use crate::ui::layout::{detail_with, error_note, sentence};
 use crate::ui::links::SUBSCRIPTIONS;
+use crate::ui::period;
 use crate::ui::phrases::counted;
-use crate::ui::plot::{self, Span, Unit};
+use crate::ui::plot::{self, Unit};
 use crate::ui::words::{full, when};
-use hooks_api::overview::Point;
+use hooks_api::SubscriptionState;
+use hooks_api::overview::Period;
 use hooks_api::push::{Delivery, FilterPreview, Subscription, window};
-use hooks_api::{SubscriptionState, Timestamp};
 use hooks_filter::Filter;
 use maud::{Markup, html};
 use serde_json::{Map, Value};
-use time::Duration;
 
 /// How many deliveries the page lists.
 const RECENT_ROWS: i64 = 5;
@@ -39,17 +40,20 @@ async fn view(
     sent: Option<&Pairs>,
     result: Result<Option<FilterPreview>, &Error>,
 ) -> Result<Response, Error> {
-    let span = Span::last(Duration::DAY);
+    let period = period::chosen(context, Period::Day);
     let db = context.connection().await?;
     let recent = store::deliveries::latency(&db, &subscription.id, &subscription.source).await?;
-    let pending = samples::read(&db, "pending", Some(&subscription.id), span.from).await?;
-    let waiting = samples::read(&db, "oldest_due", Some(&subscription.id), span.from).await?;
+    let id: &str = &subscription.id;
+    let span = series::span(&db, "pending", &[id], period).await?;
+    let pending = series::values(&db, "pending", id, span, Summary::Max).await?;
+    let waiting = series::values(&db, "oldest_due", id, span, Summary::Max).await?;
     let of_subscription = DeliveryFilter {
         subscription: Some((&subscription.id, &subscription.source)),
         limit: RECENT_ROWS,
         ..DeliveryFilter::default()
     };
     let newest = store::deliveries::page(&db, &of_subscription).await?.rows;
+    let titles = super::deliveries::titles(context, &db, &newest).await?;
     drop(db);
     let recent: Vec<_> = recent
         .iter()
@@ -59,18 +63,16 @@ async fn view(
             succeeded: attempt.succeeded,
         })
         .collect();
-    let points = |samples: Vec<samples::Sample>| -> Vec<Point> {
-        samples.iter().map(|sample| Point { at: Timestamp(sample.at), value: sample.value }).collect()
-    };
     let statuses = StatusList::load(context, vec![subscription.clone()]).await?;
     let notes = notes(context, subscription);
     let editable = context.caller.is_admin() && subscription.state != SubscriptionState::Deleted;
     let content = html! {
-        section id="status" data-fresh="5" { (statuses.tiles(context)) (recent_deliveries(&newest)) }
+        section id="status" data-fresh="5" { (statuses.tiles(context)) (recent_deliveries(&newest, &titles)) }
         div.columns { (facts(subscription, &notes)) (plot::attempts("Newest attempts", &recent)) }
+        div.head id="activity" { h2 { "Backlog" } (period::links(&format!("/push/{id}"), "#activity", period)) }
         div.plots {
-            (plot::line("Pending deliveries, last 24 hours", &points(pending), Unit::Number, span))
-            (plot::line("Longest wait, last 24 hours", &points(waiting), Unit::Seconds, span))
+            (plot::line("Pending deliveries", &pending, Unit::Number, span))
+            (plot::line("Longest wait", &waiting, Unit::Seconds, span))
         }
         @if editable {
             h2 id="settings" { "Settings" }
@@ -91,13 +93,13 @@ async fn view(
     Ok(detail_with(context, SUBSCRIPTIONS, &subscription.settings.name, actions, content))
 }
 
-fn recent_deliveries(rows: &[Delivery]) -> Markup {
+fn recent_deliveries(rows: &[Delivery], titles: &Titles) -> Markup {
     html! { @if !rows.is_empty() {
         h2 { "Recent deliveries" }
         div.card.scroll { table.rows {
             thead { tr { th { "Event" } th { "Result" } th.num { "Attempts" } th { "Received" } } }
             tbody { @for row in rows { tr {
-                td.lead { a href=(format!("/deliveries/{}", row.id)) { (row.source) " #" (row.sequence) } }
+                td.lead { (super::deliveries::link(row, titles)) }
                 td.wrap { (outcome::delivery_summary(row)) }
                 td.num data-l="attempts" { (row.attempts) }
                 td { (when(row.received_at)) }
@@ -155,7 +157,7 @@ fn facts(subscription: &Subscription, notes: &[String]) -> Markup {
         @if !notes.is_empty() { dt { "Signature" } dd { @for note in notes { div { (sentence(note)) } } } }
         dt { "Last event" }
         dd {
-            "#" (subscription.cursor)
+            (subscription.source) "/" (subscription.cursor)
             @if subscription.behind > 0 { ", " (counted(subscription.behind, "event")) " behind" }
         }
         dt { "Created" } dd { (full(subscription.created_at)) " by " (subscription.created_by) }

@@ -37,11 +37,18 @@ pub async fn list(context: RequestContext) -> Result<Response, Error> {
             create_form(&context, &context.query.only(&PREFILLED), None),
         ));
     }
-    let statuses = StatusList::load(&context, visible(&context, None).await?).await?;
+    let source = context.query.text("source")?;
+    let statuses = StatusList::load(&context, visible(&context, source.as_deref()).await?).await?;
     let new = html! { @if context.caller.is_admin() && !statuses.rows.is_empty() {
         a.button.first href="/push?new" { "New subscription" }
     } };
-    Ok(page_with(&context, SUBSCRIPTIONS.0, new, statuses.table(empty_message(&context))))
+    let content = html! {
+        @if let Some(source) = &source {
+            p { "Subscriptions of " strong { (source) } ". " a href="/push" { "Show all" } }
+        }
+        (statuses.table(empty_message(&context)))
+    };
+    Ok(page_with(&context, SUBSCRIPTIONS.0, new, content))
 }
 
 /// The content of an empty list of subscriptions.
@@ -183,18 +190,18 @@ pub async fn show_test(context: RequestContext) -> Result<Response, Error> {
     let subscription = find(&context).await?;
     let TestResult { test, note } = find_test(&context, &subscription).await?;
     let (tone, result) = match (test.state, test.status) {
-        (TestState::Pending, _) => (Tone::Busy, "Waiting for a push-worker.".to_owned()),
-        (TestState::Sending, _) => (Tone::Busy, "Sending.".to_owned()),
+        (TestState::Pending, _) => (Tone::Busy, sentence("Waiting for a push-worker.")),
+        (TestState::Sending, _) => (Tone::Busy, sentence("Sending.")),
         (TestState::Expired, _) => {
-            (Tone::Bad, "No push-worker sent the test. Check that one is running.".to_owned())
+            (Tone::Bad, sentence("No push-worker sent the test. Check that one is running."))
         }
         (TestState::Finished, Some(status)) => (
             if test.error.is_none() { Tone::Good } else { Tone::Bad },
-            format!(
+            sentence(&format!(
                 "The receiver responded with {} in {}.",
                 status_text(status),
                 took(test.duration_ms.unwrap_or_default())
-            ),
+            )),
         ),
         (TestState::Finished, None) => (Tone::Bad, sentence(test.error.as_deref().unwrap_or_default())),
     };

@@ -70,7 +70,7 @@ hooks_core::statements! {
     pub(crate) REPLAY_EVENT = include_str!("replay_event.sql");
     /// When an event was received, if it still exists. [$3, $4) is the day to search.
     pub(crate) FIND_EVENT =
-        "select received_at from hooks_relay.events
+        "select received_at, erased_at is not null as is_erased from hooks_relay.events
          where source = $1 and sequence = $2 and received_at >= $3 and received_at < $4";
     /// Takes the next number for replays to listeners. The row lock keeps numbers in commit order, so readers that ask
     /// for numbers above the last one miss none.

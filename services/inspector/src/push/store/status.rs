@@ -1,5 +1,6 @@
 //! The status of push subscriptions.
 
+use hooks_api::push::Subscription;
 use hooks_api::{DeliveryId, SubscriptionId};
 use hooks_core::db::{Connection, FromRow, StoreError};
 use std::collections::HashMap;
@@ -8,6 +9,7 @@ use tokio_postgres::Row;
 
 hooks_core::statements! {
     ACTIVITY = include_str!("status.sql");
+    SUCCESS = include_str!("status_success.sql");
 }
 
 /// What a subscription is sending, and how its newest attempts went.
@@ -41,4 +43,28 @@ pub async fn activity(
 ) -> Result<HashMap<SubscriptionId, Activity>, StoreError> {
     let read = |row: &Row| Ok((row.try_get("subscription_id")?, Activity::try_from_row(row)?));
     db.rows(ACTIVITY, &[&ids, &newest]).await?.iter().map(read).collect()
+}
+
+/// The success rate comes from at most this many deliveries, which is enough for whole percents.
+const MAX_DELIVERIES: usize = 1_000;
+
+/// Recent attempts, and how many of them succeeded.
+#[derive(Debug, Clone, Copy, FromRow)]
+pub struct Success {
+    pub attempts: i64,
+    pub succeeded: i64,
+}
+
+/// Counts the attempts since `since` of the newest deliveries. With `only`, these subscriptions get equal shares of the
+/// deliveries.
+pub async fn success(
+    db: &Connection,
+    only: Option<&[Subscription]>,
+    since: OffsetDateTime,
+) -> Result<Success, StoreError> {
+    let counted = || only.unwrap_or_default().iter().take(MAX_DELIVERIES);
+    let ids: Option<Vec<_>> = only.map(|_| counted().map(|subscription| &subscription.id).collect());
+    let sources: Vec<_> = counted().map(|subscription| &subscription.source).collect();
+    let newest = (MAX_DELIVERIES / sources.len().max(1)) as i64;
+    Ok(db.one(SUCCESS, &[&since, &newest, &ids, &sources]).await?)
 }

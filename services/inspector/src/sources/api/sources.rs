@@ -2,11 +2,11 @@
 
 use crate::http::error::Error;
 use crate::http::{Json, Query, RequestContext};
+use crate::sources::series::rates;
 use crate::sources::store;
 use crate::sources::store::managed::StoredSource;
-use crate::sources::store::samples::{self, Sample};
+use crate::sources::store::samples;
 use crate::sources::store::sources::Head;
-use hooks_api::overview::Point;
 use hooks_api::sources::{
     Listener, ListenerQuery, ManagedBy, SecretRenewal, Source, SourceDetail, SourceSettings, SourceStatus,
     TURNED_OFF,
@@ -156,30 +156,14 @@ pub async fn list(context: RequestContext) -> Result<Json<Page<Source>>, Error> 
     Ok(Json(visible(&context).await?.into()))
 }
 
-/// Events per minute between successive samples.
-pub fn rates(samples: &[Sample]) -> Vec<Point> {
-    let pairs = samples.windows(2).filter(|pair| pair[0].subject == pair[1].subject);
-    let rates = pairs.map(|pair| {
-        let minutes = ((pair[1].at - pair[0].at).as_seconds_f64() / 60.0).max(1.0);
-        let grown = (pair[1].value - pair[0].value).max(0.0);
-        Point { at: Timestamp(pair[1].at), value: grown / minutes }
-    });
-    rates.collect()
-}
-
-/// Returns the source if the caller may see it.
-pub async fn find(context: &RequestContext) -> Result<SourceDetail, Error> {
+pub async fn show(context: RequestContext) -> Result<Json<SourceDetail>, Error> {
     let name = context.param("name");
-    let source = describe(context, name).await?;
+    let source = describe(&context, name).await?;
     let db = context.connection().await?;
     let handshakes = store::sources::handshakes(&db, name).await?;
     let day_ago = OffsetDateTime::now_utc() - Duration::DAY;
-    let taken = samples::read(&db, "sequence", Some(name), day_ago).await?;
-    Ok(SourceDetail { source, handshakes, rate: rates(&taken) })
-}
-
-pub async fn show(context: RequestContext) -> Result<Json<SourceDetail>, Error> {
-    Ok(Json(find(&context).await?))
+    let taken = samples::read(&db, "sequence", name, day_ago).await?;
+    Ok(Json(SourceDetail { source, handshakes, rate: rates(&taken) }))
 }
 
 /// Lets the provider replace its secret for a while.

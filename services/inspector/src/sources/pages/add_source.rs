@@ -3,7 +3,7 @@
 //! It has the fields of all providers, and the style sheet hides those that the chosen one does not need. So it needs
 //! no script, and a change of the provider loses no input.
 
-use super::guide::{missing_settings, prose, providers};
+use super::guide::{missing_settings, providers};
 use super::secret_form::{self, SecretOptions};
 use super::setup::{self, Baseline};
 use super::{file_steps, form_again};
@@ -13,6 +13,7 @@ use crate::sources::managed;
 use crate::ui::fields::{check, field};
 use crate::ui::layout::{csrf, detail, error_note};
 use crate::ui::links::SOURCES;
+use crate::ui::words::prose;
 use hooks_api::sources::{NewSource, SourceSettings};
 use hooks_api::{ErrorCode, FieldError};
 use hooks_verify::{ExtraKey, Preset, preset, presets, unknown_preset};

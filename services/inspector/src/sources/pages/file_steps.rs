@@ -1,10 +1,11 @@
 //! What to write into `hooks.yaml` for a provider. With `managed_sources: false`, this is the only way to add a source.
 
-use super::guide::{missing_settings, notes, prose, providers, public_address, ways_to_a_public_address};
+use super::guide::{missing_settings, notes, providers, public_address, ways_to_a_public_address};
 use crate::http::{RequestContext, Response};
 use crate::ui::fields::{choice, copyable};
 use crate::ui::layout::{detail, sentence};
 use crate::ui::links::SOURCES;
+use crate::ui::words::prose;
 use hooks_core::config::check_name;
 use hooks_verify::{Preset, can_sign};
 use maud::{Markup, html};
@@ -36,7 +37,7 @@ pub fn page(context: &RequestContext) -> Response {
         }
         p.faint {
             "Your provider is not in the list? A source can describe any signature scheme: see "
-            code { "shared/docs/reference/verifiers.md" } "."
+            a href="/help/reference/verifiers" { "Verifiers" } "."
         }
     };
     detail(context, SOURCES, "Add a source", content)

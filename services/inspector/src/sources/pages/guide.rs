@@ -2,6 +2,7 @@
 
 use crate::http::RequestContext;
 use crate::ui::fields::copyable;
+use crate::ui::words::prose;
 use hooks_verify::{Preset, Settings, Setup, Verifier, presets};
 use maud::{Markup, html};
 
@@ -19,13 +20,6 @@ pub fn notes(preset: Preset, setup: &Setup) -> Markup {
             @for note in setup.retries.iter().chain(&setup.notes) { li { (prose(note)) } }
             li { a href=(setup.docs) rel="noreferrer" { "Documentation of " (preset.title) } }
         }
-    } }
-}
-
-/// Renders text that has code between backticks.
-pub fn prose(text: &str) -> Markup {
-    html! { @for (index, part) in text.split('`').enumerate() {
-        @if index % 2 == 1 { code { (part) } } @else { (part) }
     } }
 }
 

@@ -9,7 +9,7 @@ use crate::ui::body;
 use crate::ui::fields::{copyable, paging as paging_links};
 use crate::ui::layout::{detail, finding, page, sentence};
 use crate::ui::list_controls::{choose, states};
-use crate::ui::words::{Tone, full, sentence_case, size, when};
+use crate::ui::words::{Tone, full, prose, sentence_case, size, when};
 use hooks_api::sources::RejectedRequest;
 use hooks_core::event::header;
 use maud::{Markup, html};
@@ -163,7 +163,7 @@ fn steps(context: &RequestContext, rejection: &RejectedRequest) -> Markup {
     };
     html! { div.card { ol.steps {
         li {
-            (step)
+            (prose(&step))
             @if is_managed {
                 " " a href=(format!("{}/setup", super::path(&rejection.source))) { "Open the setup guide" } "."
             }

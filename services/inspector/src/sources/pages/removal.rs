@@ -1,7 +1,6 @@
 //! Deletes and restores managed sources.
 
 use super::add_source::{self, RESTORE_HINT};
-use super::guide::prose;
 use super::setup::{self, Baseline};
 use super::{form_again, is_editable, path};
 use crate::http::error::Error;
@@ -11,6 +10,7 @@ use crate::sources::managed;
 use crate::ui::fields::button;
 use crate::ui::layout::{detail, finding};
 use crate::ui::words::Tone;
+use crate::ui::words::prose;
 use hooks_api::sources::{ManagedBy, NewSource, Source, SourceStatus};
 use maud::{Markup, html};
 

@@ -1,11 +1,11 @@
 //! The form that sets or rotates the secret of a managed source. Its fields never have a value.
 
-use super::guide::prose;
 use super::path;
 use crate::http::{Pairs, RequestContext};
 use crate::sources::managed::{SecretUse, secret_use};
 use crate::ui::fields::{check, field};
 use crate::ui::layout::csrf;
+use crate::ui::words::prose;
 use hooks_api::sources::{NewSourceSecret, Source, SourceStatus};
 use hooks_verify::{Preset, SecretOrigin};
 use maud::{Markup, html};

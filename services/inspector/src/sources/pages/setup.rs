@@ -1,6 +1,6 @@
 //! Connects a source to its provider: the address, the secret, and the result of the next request.
 
-use super::guide::{self, notes, prose, public_address_hint};
+use super::guide::{self, notes, public_address_hint};
 use super::secret_form::{self, SecretOptions};
 use super::{form_again, path, status};
 use crate::http::error::Error;
@@ -10,7 +10,7 @@ use crate::sources::{managed, store};
 use crate::ui::fields::copyable;
 use crate::ui::layout::{detail, error_note, finding, sentence};
 use crate::ui::links::event_path;
-use crate::ui::words::{Tone, exact};
+use crate::ui::words::{Tone, exact, prose};
 use hooks_api::sources::{ChangedSource, RejectedRequest, Source, SourceStatus};
 use hooks_verify::Preset;
 use maud::{Markup, html};
@@ -168,7 +168,7 @@ impl<'a> Page<'a> {
             return finding(Tone::Busy, words, html! {});
         }
         let words = html! {
-            strong { "It works." } " Event #" (source.last_sequence) " was verified and stored."
+            strong { "It works." } " Event " (source.name) "/" (source.last_sequence) " was verified and stored."
             @if source.previous_secret_expires_at.is_some() { " It may have used the previous secret." }
         };
         let links = html! {
@@ -215,7 +215,7 @@ impl<'a> Page<'a> {
 fn rejection(rejected: &RejectedRequest) -> Markup {
     let words = html! {
         strong { "A request was rejected" } " at " (exact(rejected.at)) "."
-        @for reason in &rejected.reasons { p.reason { (prose(&sentence(reason))) } }
+        @for reason in &rejected.reasons { p.reason { (sentence(reason)) } }
     };
     let details = format!("{}/rejected/{}", path(&rejected.source), rejected.id);
     finding(Tone::Bad, words, html! { a.button href=(details) { "View request" } })

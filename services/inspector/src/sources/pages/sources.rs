@@ -6,16 +6,18 @@ use super::status::{self as source_status, previous_secret};
 use super::{add_source, guide, is_editable, removal, setup};
 use crate::http::error::Error;
 use crate::http::{RequestContext, Response, encode};
-use crate::sources::api::sources::{find, open_renewal, visible, visible_listeners};
-use crate::sources::store;
+use crate::sources::api::sources::{describe, open_renewal, visible, visible_listeners};
 use crate::sources::store::rejected::Recent;
 use crate::sources::store::sources::Captured;
+use crate::sources::{series, store};
 use crate::ui::fields::{button, copyable};
 use crate::ui::layout::{detail_with, finding, page_with, sentence};
 use crate::ui::links::SOURCES;
+use crate::ui::period;
 use crate::ui::phrases::counted;
-use crate::ui::plot::{self, Span, Unit};
+use crate::ui::plot::{self, Unit};
 use crate::ui::words::{Tone, full, grouped, status, when};
+use hooks_api::overview::Period;
 use hooks_api::sources::{Listener, ManagedBy, Source, SourceDetail, SourceStatus};
 use hooks_core::config::SYSTEM_SOURCE;
 use maud::{Markup, html};
@@ -88,7 +90,7 @@ fn last_event(source: &Source) -> Markup {
     html! { @match source.last_received_at {
         Some(at) if source.last_sequence > 0 => {
             a href=(format!("/events/{}/{}", encode(&source.name), source.last_sequence)) {
-                "#" (source.last_sequence)
+                (source.name) "/" (source.last_sequence)
             }
             ", " (when(at.0))
         },
@@ -106,8 +108,8 @@ fn rejected_count(rejected: &[Recent], source: &str) -> Markup {
 }
 
 pub async fn show(context: RequestContext) -> Result<Response, Error> {
-    let found = find(&context).await?;
-    let name = found.source.name.clone();
+    let source = describe(&context, context.param("name")).await?;
+    let name = source.name.clone();
     let listeners = visible_listeners(&context, Some(&name)).await?;
     let today = rejected_today(&context).await?.into_iter().find(|recent| recent.source == name);
     let db = context.connection().await?;
@@ -116,9 +118,11 @@ pub async fn show(context: RequestContext) -> Result<Response, Error> {
         true => Some(store::rejected::list(&db, Some(&name), None).await?),
         false => None,
     };
+    let period = period::chosen(&context, Period::Day);
+    let span = series::span(&db, "sequence", &[name.as_str()], period).await?;
+    let rate = series::rate(&db, "sequence", &[name.as_str()], span).await?;
+    let found = SourceDetail { source, handshakes: store::sources::handshakes(&db, &name).await?, rate };
     drop(db);
-    let hour = context.query.get("span") == Some("hour");
-    let span = Span::last(if hour { Duration::HOUR } else { Duration::DAY });
     let here = format!("/sources/{}", encode(&name));
     let content = html! {
         (findings(&context, &found.source, today.as_ref()))
@@ -126,15 +130,7 @@ pub async fn show(context: RequestContext) -> Result<Response, Error> {
             (address(&context, &found.source))
         }
         (rotation(&context, &found.source))
-        div.head {
-            h2 { "Activity" }
-            nav.group aria-label="Period" {
-                a.button.small href=(format!("{here}?span=hour")) aria-current=[hour.then_some("true")] {
-                    "1 hour"
-                }
-                a.button.small href=(here) aria-current=[(!hour).then_some("true")] { "24 hours" }
-            }
-        }
+        div.head id="activity" { h2 { "Activity" } (period::links(&here, "#activity", period)) }
         (plot::line("Events per minute", &found.rate, Unit::Number, span))
         @if let Some(rejected) = &rejected && name != SYSTEM_SOURCE {
             h2 { "Rejected requests" } (rejected::table(&context, Some(&name), rejected, false))
@@ -342,7 +338,7 @@ fn listener_table(listeners: &[Listener], sources: &[Source], source: Option<&st
                 }
                 td data-l="owner" { (listener.owner_email.as_deref().unwrap_or("No owner")) }
                 td data-l="connected" { (when(listener.since.0)) }
-                td data-l="last event" { "#" (listener.cursor) }
+                td data-l="last event" { (listener.source) "/" (listener.cursor) }
                 td data-l="last seen" { (when(listener.seen_at.0)) }
             } }
             @if listeners.is_empty() { tr { td.none colspan="7" {

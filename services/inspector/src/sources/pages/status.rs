@@ -1,10 +1,9 @@
 //! The status of a source in words, for every page that lists or shows sources.
 
-use super::guide::prose;
 use super::{is_editable, path};
 use crate::http::RequestContext;
 use crate::ui::layout::finding;
-use crate::ui::words::{Tone, full, status};
+use crate::ui::words::{Tone, full, prose, status};
 use hooks_api::sources::{ManagedBy, Source, SourceStatus};
 use maud::{Markup, html};
 

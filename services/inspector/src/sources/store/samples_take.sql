@@ -1,36 +1,48 @@
 -- Takes this minute's samples: for each source its number of events and the requests rejected in the previous minute,
 -- for each subscription its backlog and the age of its oldest due delivery, for each service its running processes. The
 -- minute is part of the key, so only one process writes.
+--
+-- The series `total` combines the subjects of a series, so that the overview's plots cost the same with any number of
+-- sources and subscriptions.
+with taken (series, subject, value) as (
+    select 'sequence', source, hooks_relay.count_events(source, 0, last_sequence)
+    from hooks_relay.source_heads
+    union all
+    select 'pending', c.subscription_id, b.behind + o.open
+    from hooks_relay.subscription_cursors c
+    join hooks_relay.subscription_backlog b on b.subscription_id = c.subscription_id
+    cross join lateral (
+        select count(*) as open from (
+            select from hooks_relay.deliveries d
+            where d.subscription_id = c.subscription_id and d.state in ('pending', 'processing') limit 10000) o) o
+    where c.state <> 'deleted'
+    union all
+    select 'oldest_due', c.subscription_id,
+        greatest(0, coalesce(extract(epoch from now() - o.due), 0))
+    from hooks_relay.subscription_cursors c
+    cross join lateral (
+        select min(coalesce(d.claim_expires_at, d.next_attempt_at)) as due from hooks_relay.deliveries d
+        where d.subscription_id = c.subscription_id and d.state in ('pending', 'processing')) o
+    where c.state <> 'deleted'
+    union all
+    select 'listeners', source, count(*) from hooks_relay.listeners
+    where seen_at > now() - interval '20 seconds' group by source
+    union all
+    select 'rejected', h.source, count(r.id)
+    from hooks_relay.source_heads h
+    left join hooks_relay.rejected_requests r on r.source = h.source
+        and r.at >= date_trunc('minute', now()) - interval '1 minute' and r.at < date_trunc('minute', now())
+    group by h.source
+    union all
+    select 'alive', service, count(*) filter (where seen_at > now() - interval '30 seconds')
+    from hooks_relay.service_instances group by service
+)
 insert into hooks_relay.samples (series, subject, at, value)
-select 'sequence', source, date_trunc('minute', now()), hooks_relay.count_events(source, 0, last_sequence)
-from hooks_relay.source_heads
+select series, subject, date_trunc('minute', now()), value from taken
 union all
-select 'pending', c.subscription_id, date_trunc('minute', now()), b.behind + o.open
-from hooks_relay.subscription_cursors c
-join hooks_relay.subscription_backlog b on b.subscription_id = c.subscription_id
-cross join lateral (
-    select count(*) as open from (
-        select from hooks_relay.deliveries d
-        where d.subscription_id = c.subscription_id and d.state in ('pending', 'processing') limit 10000) o) o
-where c.state <> 'deleted'
-union all
-select 'oldest_due', c.subscription_id, date_trunc('minute', now()),
-    greatest(0, coalesce(extract(epoch from now() - o.due), 0))
-from hooks_relay.subscription_cursors c
-cross join lateral (
-    select min(coalesce(d.claim_expires_at, d.next_attempt_at)) as due from hooks_relay.deliveries d
-    where d.subscription_id = c.subscription_id and d.state in ('pending', 'processing')) o
-where c.state <> 'deleted'
-union all
-select 'listeners', source, date_trunc('minute', now()), count(*) from hooks_relay.listeners
-where seen_at > now() - interval '20 seconds' group by source
-union all
-select 'rejected', h.source, date_trunc('minute', now()), count(r.id)
-from hooks_relay.source_heads h
-left join hooks_relay.rejected_requests r on r.source = h.source
-    and r.at >= date_trunc('minute', now()) - interval '1 minute' and r.at < date_trunc('minute', now())
-group by h.source
-union all
-select 'alive', service, date_trunc('minute', now()), count(*) filter (where seen_at > now() - interval '30 seconds')
-from hooks_relay.service_instances group by service
+select 'total', name, date_trunc('minute', now()),
+    coalesce(case name when 'oldest_due' then max(t.value) else sum(t.value) end, 0)
+from unnest(array['sequence', 'pending', 'oldest_due', 'rejected']) as name
+left join taken t on t.series = name
+group by name
 on conflict do nothing

@@ -5,8 +5,7 @@ use hooks_core::day::Day;
 use hooks_core::db::{Connection, FromRow, StoreError};
 use hooks_verify::Locations;
 use std::collections::BTreeMap;
-use std::collections::BTreeSet;
-use time::OffsetDateTime;
+use time::{Duration, OffsetDateTime};
 
 hooks_core::statements! {
     HEADS = include_str!("sources_heads.sql");
@@ -20,6 +19,7 @@ hooks_core::statements! {
     /// When the provider of source $1 sent its secret in a handshake, and until when it may replace it.
     CAPTURED = "select captured_at, renewable_until from hooks_relay.captured_secrets where source = $1";
     LOCATIONS = "select name, credentials, scheme_headers from hooks_relay.sources";
+    SOURCE_LOCATIONS = "select credentials, scheme_headers from hooks_relay.sources where name = $1";
     /// Failing outboxes ($1 are the configured ones) and recoveries. Old recoveries are no longer configured.
     INGEST_PROBLEMS =
         "select true as is_outbox, name, problem from hooks_relay.outbox_problems($1)
@@ -61,8 +61,9 @@ pub async fn young(
     since: OffsetDateTime,
 ) -> Result<Vec<String>, StoreError> {
     let mut young = Vec::new();
-    let days = BTreeSet::from([Day::containing(since), Day::containing(OffsetDateTime::now_utc())]);
-    for day in days.iter().filter(|_| !sources.is_empty()) {
+    let now = OffsetDateTime::now_utc();
+    let days = std::iter::successors(Some(since), |at| Some(*at + Duration::DAY)).map(Day::containing);
+    for day in days.take_while(|day| day.start() <= now && !sources.is_empty()) {
         for row in db.rows(YOUNG, &[&sources, &day.start(), &day.end(), &since]).await? {
             young.push(row.try_get("source")?);
         }
@@ -106,9 +107,15 @@ pub async fn ingest_problems(
 
 /// Where each source has or had its credentials.
 pub async fn locations(db: &Connection) -> Result<BTreeMap<String, Locations>, StoreError> {
-    let read = |row: &tokio_postgres::Row| {
-        let (credentials, scheme_headers) = (row.try_get("credentials")?, row.try_get("scheme_headers")?);
-        Ok((row.try_get("name")?, Locations { credentials, scheme_headers }))
-    };
+    let read = |row: &tokio_postgres::Row| Ok((row.try_get("name")?, read_locations(row)?));
     db.rows(LOCATIONS, &[]).await?.iter().map(read).collect()
+}
+
+/// As [`locations`], for one source. Empty if the table does not have it.
+pub async fn source_locations(db: &Connection, source: &str) -> Result<Locations, StoreError> {
+    db.row(SOURCE_LOCATIONS, &[&source]).await?.as_ref().map_or(Ok(Locations::default()), read_locations)
+}
+
+fn read_locations(row: &tokio_postgres::Row) -> Result<Locations, StoreError> {
+    Ok(Locations { credentials: row.try_get("credentials")?, scheme_headers: row.try_get("scheme_headers")? })
 }

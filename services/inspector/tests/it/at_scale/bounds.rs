@@ -27,6 +27,12 @@ const MORE: &[(&str, i64)] = &[
     // Subscriptions times up to 2,002 counted rows, plus the oldest due delivery of each.
     ("statements::LIST_SUBSCRIPTIONS", 4_000),
     ("samples::BACKLOG", 2_000),
+    // The minutes of a week, whose samples may each lie in another page.
+    ("samples::READ", 10_500),
+    // 180 steps for each source of a member: here, one.
+    ("samples::STEPS", 1_500),
+    // A thousand deliveries and their attempts.
+    ("status::SUCCESS", 6_000),
     // Subscriptions times up to 10,000 counted deliveries. The sample may be taken during a bulk change, before any
     // vacuum.
     ("samples::TAKE", 70_000),
@@ -45,6 +51,9 @@ const NOT_WALKED: &[&str] = &[
     // Used only by live pages and by the indexer. tests/it/plans.rs checks their plans.
     "events::AFTER",
     "index::PAGE",
+    "index::PIECE_BYTES",
+    // Used only for erased events. tests/it/plans.rs checks its plan.
+    "erased::SHOW",
 ];
 
 /// Whether a table grows with the log or with the delivery history.

@@ -84,14 +84,16 @@ async fn index(db: &TestDb) {
         let body = format!(r#"{{"data":{{"kind":"{kind}"}}}}"#).into();
         let headers = headers(kind);
         let event = Event { event_type: Some(kind), method: "POST", target: b"/", headers: &headers, body };
-        search::event_terms(&[kind], &event, true)
+        search::event_terms(&[], &event, true, &hooks_verify::Locations::default())
     });
     for row in db.query("select source, events::bigint from fixture.sources", &[]).await {
         let (source, events): (String, i64) = (row.get(0), row.get(1));
         let mut postings = Postings::default();
         for n in 1..=events {
             postings.add(n, &common[n as usize % KINDS.len()]);
-            postings.add(n, &[term(&format!("data.id=evt-{source}-{n}")), term(&format!("d-{source}-{n}"))]);
+            let (id, delivery) =
+                (format!("evt-{source}-{n}"), Search::default().and(&format!("d-{source}-{n}")));
+            postings.add(n, &[term(&format!("data.id={id}")), term(&id), delivery.terms()[0]]);
             if n == block_end(n) || n == events {
                 events::store::index::add(&session, &source, n, std::mem::take(&mut postings))
                     .await

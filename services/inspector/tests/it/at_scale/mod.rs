@@ -97,7 +97,7 @@ async fn requests_stay_cheap_with_a_million_events_and_half_a_million_deliveries
             .unwrap_or_else(|| panic!("GET {}: add its requests to walk.rs", route.path));
         for path in paths {
             walker.get(&admin, "admin", &path).await;
-            if route.access == Access::Reader && !route.is_page() {
+            if route.access == Access::Reader && (!route.is_page() || route.path == "/") {
                 walker.get(&busy, "busy", &path).await;
                 walker.get(&quiet, "quiet", &path).await;
             }

@@ -22,6 +22,9 @@ from fixture.sources, generate_series(date_trunc('minute', now()) - interval '8 
 -- One source has no samples for the last two hours.
 where source <> 'theta' or at < now() - interval '2 hours'
 union all
+select 'total', subject, at, 7 from unnest(array['sequence', 'pending', 'oldest_due', 'rejected']) subject,
+    generate_series(date_trunc('minute', now()) - interval '8 days', now() - interval '1 minute', '1 minute') at
+union all
 select series, id, at, 7 from fixture.subscriptions, unnest(array['pending', 'oldest_due']) series,
     generate_series(date_trunc('minute', now()) - interval '8 days', now() - interval '1 minute', '1 minute') at;
 insert into service_instances (id, service, version, config_hash, started_at, seen_at)

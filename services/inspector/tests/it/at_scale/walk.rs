@@ -23,6 +23,8 @@ const LISTS_OF_EVENTS: &[&str] = &[
     "delivery_id=d-alpha-123456",
     "q=data.id = evt-delta-17",
     "q=data.id = evt-nowhere-1",
+    "q=evt-delta-17",
+    "q=evt-nowhere-1",
     "q=header.x-event = star",
     "q=header.x-event = star and data.kind = star and source = nothing",
     "q=data.kind?",
@@ -91,13 +93,17 @@ pub fn requests(route: &Route, places: &Places) -> Option<Vec<String>> {
     let once = |to: &str| Some(vec![route.path.replace("{id}", to)]);
     let known = match path {
         "/events" => queries(LISTS_OF_EVENTS),
+        "/events/completions" => queries(&["", "source=theta&prefix=data"]),
+        // An export may contain all events. This is a part of them.
+        "/events/export" => queries(&["from={middle}&until={middle}"]),
         "/deliveries" => queries(LISTS_OF_DELIVERIES),
         "/audit" => queries(AUDITS),
         // An export may contain the whole audit log. These are parts of it.
         "/audit/export" => {
             queries(&["action=rare.", "target=rare:1&format=jsonl", "from={middle}&until={middle}"])
         }
-        "/" | "/overview" => queries(&["", "span=day"]),
+        "/" | "/overview" => queries(&["", "span=day", "span=week"]),
+        "/help" => queries(&[""]),
         "/listeners" | "/rejected" => queries(&["", "source=alpha"]),
         "/push-subscriptions" => queries(&["", "source=alpha"]),
         "/tokens" => queries(&["", "include_revoked=1", "owner=system", "owner={user}", "kind=pat"]),
@@ -125,6 +131,7 @@ pub fn requests(route: &Route, places: &Places) -> Option<Vec<String>> {
         ),
         "/events/{source}/{sequence}"
         | "/events/{source}/{sequence}/body"
+        | "/events/{source}/{sequence}/erase"
         | "/events/{source}/{sequence}/compare" => {
             let events =
                 [("alpha", 1), ("alpha", 300_000), ("alpha", 600_000), ("theta", 5), ("alpha", 9_999_999)];
@@ -161,6 +168,7 @@ pub fn requests(route: &Route, places: &Places) -> Option<Vec<String>> {
         "/sources/{source}/rejected/{id}" => Some(
             ["latest", "1"].map(|id| route.path.replace("{source}", "alpha").replace("{id}", id)).to_vec(),
         ),
+        "/help/{folder}/{name}" => Some(vec!["/help/guides/deliver".to_owned()]),
         "/assets/{file}" => Some(vec![route.path.replace("{file}", "style.css")]),
         "/tokens/{id}" => once(&places.token),
         "/users/{id}" => once(&places.user),

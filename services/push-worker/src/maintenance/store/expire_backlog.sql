@@ -22,7 +22,8 @@ jumped as (
 skipped as (
     select j.subscription_id, (
         select count(*) from hooks_relay.events e
-        where e.source = $1 and e.received_at >= $2 and e.received_at < $3 and e.sequence > j.before) as events
+        where e.source = $1 and e.received_at >= $2 and e.received_at < $3 and e.sequence > j.before
+            and e.erased_at is null) as events
     from jumped j
 )
 select subscription_id, sum(deliveries)::bigint as deliveries, sum(events)::bigint as events

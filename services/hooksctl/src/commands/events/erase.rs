@@ -1,0 +1,171 @@
+//! `hooksctl events erase`: erases the content of events.
+
+use crate::args::event_name::EventName;
+use crate::args::timestamp::parse_timestamp;
+use crate::args::{Global, Where};
+use crate::client::Inspector;
+use crate::error::CommandError;
+use crate::output::confirm::confirm;
+use crate::output::fields::{List, json_line, time};
+use crate::output::{Column, Screen, counted, done, note, printable};
+use anyhow::{Context, Result};
+use hooks_api::Timestamp;
+use hooks_api::erasure::{
+    ErasurePlan, ErasureQuery, ErasureResult, EventKey, MAX_EVENTS, NewErasure, PlannedEvent,
+};
+
+/// How many events the plan shows, unless it is a dry run. With the summary, they fit on one screen.
+const SHOWN_EVENTS: usize = 15;
+/// How many unreadable events the plan names.
+const SHOWN_UNREADABLE: usize = 5;
+/// Bounds the memory of a plan to about 100 MB.
+const MAX_PLANNED: usize = 1_000_000;
+
+const COLUMNS: [Column; 3] = [Column::left("Event"), Column::left("Type"), Column::left("Received")];
+
+/// Erase the content of events, for good
+///
+/// Shows the events and asks. Then erases their bodies, headers, paths, senders' addresses and recorded responses, and
+/// cancels their deliveries. Numbers, ids, types and times stay. Only administrators may erase.
+///
+///   hooksctl events erase --containing ada@example.com
+///
+/// Talks to: the inspector.
+#[derive(Debug, clap::Args)]
+#[command(group(clap::ArgGroup::new("selection").required(true).args(["events", "filter", "containing"])))]
+pub struct Args {
+    /// Events such as demo/2
+    #[arg(conflicts_with_all = ["source", "from", "until"])]
+    events: Vec<String>,
+    /// Events with this text anywhere; - reads it
+    ///
+    /// Scans the body, headers and path of every stored event. Ignores case, matches parts of values, and decodes JSON
+    /// escapes, forms and compressed bodies. With -, reads one line from standard input, which keeps the text out of
+    /// your shell's history.
+    #[arg(long, value_name = "TEXT")]
+    containing: Option<String>,
+    #[command(flatten)]
+    matching: Where,
+    /// Only of this source; repeatable [default: all]
+    #[arg(long, value_name = "NAME")]
+    source: Vec<String>,
+    /// Received since then: RFC 3339, or 2h
+    #[arg(long, value_parser = parse_timestamp, value_name = "TIME")]
+    from: Option<Timestamp>,
+    /// Received before then: RFC 3339, or 2h
+    #[arg(long, value_parser = parse_timestamp, value_name = "TIME")]
+    until: Option<Timestamp>,
+    /// Only list the events
+    #[arg(long, conflicts_with = "yes")]
+    dry_run: bool,
+    /// Do not ask
+    #[arg(long, short = 'y')]
+    yes: bool,
+}
+
+pub async fn run(global: &Global, args: Args) -> Result<()> {
+    let (query, inspector) = (query(&args)?, global.inspector()?);
+    let plan = whole_plan(global, &inspector, query.clone()).await?;
+    // With --json, the only object on standard output is the result.
+    if args.dry_run || !global.json {
+        let shown = if args.dry_run { plan.events.len() } else { plan.events.len().min(SHOWN_EVENTS) };
+        List::new(global.json, &COLUMNS).print(&plan.events[..shown], cells)?;
+        if shown < plan.events.len() {
+            note(&format!("and {} more; --dry-run lists all", plan.events.len() - shown));
+        }
+    }
+    summarize(&query, &plan);
+    if args.dry_run {
+        return Ok(());
+    }
+    if plan.events.is_empty() {
+        return Err(CommandError::not_found("no events to erase").into());
+    }
+    confirm(args.yes, &format!("Erase {}? You cannot undo this.", events(plan.events.len())))?;
+    let result = erase(&inspector, &plan.events).await?;
+    if global.json {
+        return json_line(&result);
+    }
+    let cancelled = counted(result.cancelled_deliveries, "delivery", "deliveries");
+    done(&format!("erased {} and cancelled {cancelled}", counted(result.erased, "event", "events")));
+    Ok(())
+}
+
+fn query(args: &Args) -> Result<ErasureQuery> {
+    let mut events = Vec::new();
+    for text in &args.events {
+        let EventName { source, sequence } = text.parse()?;
+        let event = EventKey { source, sequence };
+        if !events.contains(&event) {
+            events.push(event);
+        }
+    }
+    let containing = match args.containing.as_deref() {
+        Some("-") => Some(std::io::stdin().lines().next().transpose()?.unwrap_or_default()),
+        text => text.map(str::to_owned),
+    };
+    let q = args.matching.filter.as_ref().map(ToString::to_string);
+    let (sources, from, until) = (args.source.clone(), args.from, args.until);
+    Ok(ErasureQuery { events, q, containing, sources, from, until, cursor: None })
+}
+
+/// Requests one part after the other, and joins them.
+async fn whole_plan(global: &Global, inspector: &Inspector, mut query: ErasureQuery) -> Result<ErasurePlan> {
+    let (screen, mut plan) = (Screen::with_status(global.json), ErasurePlan::default());
+    loop {
+        let part = inspector.plan_erasure(&query).await.inspect_err(|_| screen.clear())?;
+        plan.events.extend(part.events);
+        plan.unreadable.extend(part.unreadable);
+        plan.scanned += part.scanned;
+        query.cursor = part.next;
+        if query.cursor.is_none() {
+            screen.clear();
+            return Ok(plan);
+        }
+        if plan.events.len() + plan.unreadable.len() > MAX_PLANNED {
+            screen.clear();
+            let message = "too many events for one plan: select fewer with --source, --from or --until";
+            return Err(CommandError::usage(message).into());
+        }
+        let scanned = if plan.scanned > 0 { format!(" among {}", plan.scanned) } else { String::new() };
+        screen.status(format!("searching: found {}{scanned}", events(plan.events.len())));
+    }
+}
+
+fn summarize(query: &ErasureQuery, plan: &ErasurePlan) {
+    for named in query.events.iter().filter(|named| !plan.events.iter().any(|event| event.key() == **named)) {
+        note(&format!("{named} is not stored, or is erased already."));
+    }
+    let found = events(plan.events.len());
+    if query.containing.is_none() {
+        return note(&format!("Found {found}."));
+    }
+    let unreadable = counted(plan.unreadable.len() as i64, "body", "bodies");
+    note(&format!("Found the text in {found} of {}. {unreadable} could not be read.", plan.scanned));
+    if !plan.unreadable.is_empty() {
+        let names: Vec<_> = plan.unreadable.iter().take(SHOWN_UNREADABLE).map(ToString::to_string).collect();
+        let more = if plan.unreadable.len() > names.len() { " and others" } else { "" };
+        note(&format!("Check these yourself, because they stay: {}{more}", printable(&names.join(", "))));
+    }
+}
+
+async fn erase(inspector: &Inspector, planned: &[PlannedEvent]) -> Result<ErasureResult> {
+    let mut total = ErasureResult::default();
+    for part in planned.chunks(MAX_EVENTS) {
+        let erasure = NewErasure { events: part.iter().map(PlannedEvent::key).collect() };
+        let progress = || format!("stopped after {} of {}", total.erased, events(planned.len()));
+        let result = inspector.erase(&erasure).await.with_context(progress)?;
+        total.erased += result.erased;
+        total.cancelled_deliveries += result.cancelled_deliveries;
+    }
+    Ok(total)
+}
+
+fn events(count: usize) -> String {
+    counted(count as i64, "event", "events")
+}
+
+fn cells(event: &PlannedEvent) -> Vec<String> {
+    let event_type = event.event_type.as_deref().unwrap_or("(no type)");
+    vec![printable(&event.key().to_string()), printable(event_type), time(event.received_at)]
+}

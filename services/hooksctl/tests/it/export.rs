@@ -1,0 +1,165 @@
+//! `events export`, and searches with a listener's token.
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use hooks_testkit::gate::Gate;
+use hooks_testkit::http::{exchange, request};
+use hooks_testkit::process::Signal;
+use hooks_testkit::proxy::{At, Proxy};
+use serde_json::{Value, json};
+use sha2::{Digest as _, Sha256};
+use std::fs::File;
+use std::io::{BufRead as _, BufReader};
+use std::path::Path;
+
+use crate::context::TestContext;
+use crate::support::{Relay, TIMEOUT, TOKEN, assert_says};
+
+const EVENTS: i64 = 10_000;
+
+/// Stores the events 1 to `count`. Every seventh body is not UTF-8, and the others have their number in `n`.
+async fn fill(relay: &Relay, count: i64) {
+    relay.store("first", b"{\"n\": 1}").await;
+    let copy = r#"
+        insert into events (source, sequence, received_at, event_id, dedupe_key, provider_timestamp, method, target,
+            headers, exact, body, body_sha256)
+        select source, n, received_at, 'evt_' || n, int8send(n), provider_timestamp - interval '1 day', method, target,
+            headers, exact, content, sha256(content)
+        from events, generate_series(2, $1::bigint) n,
+            lateral (select case when n % 7 = 0 then '\xff00'::bytea || int8send(n)
+                else convert_to(format(E'{"n": %s,\r\n "é": "%s"}\n', n, repeat(md5(n::text), 20)), 'UTF8') end) c (content)"#;
+    relay.db.execute(copy, &[&count]).await;
+    relay.db.execute("analyze events", &[]).await;
+    relay.db.execute("update source_heads set last_sequence = $1 where source = 'demo'", &[&count]).await;
+}
+
+fn lines(file: &Path) -> impl Iterator<Item = Value> + use<> {
+    let lines = BufReader::new(File::open(file).expect("the export")).lines();
+    lines.map(|line| serde_json::from_str(&line.expect("a line")).expect("JSON"))
+}
+
+fn parsed(stdout: &str) -> Vec<Value> {
+    stdout.lines().map(|line| serde_json::from_str(line).expect(line)).collect()
+}
+
+fn sequences(stdout: &str) -> Vec<i64> {
+    parsed(stdout).iter().filter_map(|line| line["sequence"].as_i64()).collect()
+}
+
+#[tokio::test]
+async fn export_has_the_stored_hashes_across_an_interruption() {
+    let count = std::env::var("HOOKS_TEST_EXPORTED").map_or(EVENTS, |text| text.parse().expect("a number"));
+    let relay = Relay::start().await;
+    fill(&relay, count).await;
+    relay.db.execute("select erase_events(array['demo', 'demo'], array[5, $1]::bigint[])", &[&count]).await;
+    let file = relay.config.dir().join("demo.jsonl");
+    let export = ["events", "export", "demo", "--from", "1h", "--output", "demo.jsonl"];
+
+    let proxy = Proxy::to(relay.subscribe.address().await).await;
+    let is_page = |bytes: &[u8]| bytes.starts_with(b"GET /subscribe/demo/export");
+    let third_page = proxy.hold_when(At::bytes(is_page).nth(3), Gate::closed());
+    let running = relay.ctl(&export).args(["--server", &format!("http://{}", proxy.addr())]).start();
+    third_page.wait(4 * TIMEOUT).await;
+    running.signal(Signal::Kill);
+    running.wait_exit(TIMEOUT).await;
+    let written = std::fs::read_to_string(&file).expect("a part");
+    assert!(written.lines().count() > 1 && !written.ends_with('\n') && !written.contains("\"last\":true"));
+    std::fs::write(&file, &written.as_bytes()[..written.len() - 200]).expect("half a line");
+
+    let continued = relay.ctl(&export).arg("--continue").start();
+    assert!(continued.wait_exit(20 * TIMEOUT).await.success(), "{}", continued.logs());
+    let stored = "select sequence, encode(body_sha256, 'hex') from events where erased_at is null order by 1";
+    let (stored, mut lines) = (relay.db.query(stored, &[]).await, lines(&file));
+    assert_eq!(stored.len() as i64, count - 2);
+    for row in stored {
+        let (sequence, hash, line): (i64, String, _) =
+            (row.get(0), row.get(1), lines.next().expect("a line"));
+        let body = match (line["body"].as_str(), line["body_base64"].as_str()) {
+            (Some(text), Some("")) => text.as_bytes().to_vec(),
+            (None, Some(encoded)) if sequence % 7 == 0 => STANDARD.decode(encoded).expect("Base64"),
+            _ => panic!("{line}"),
+        };
+        assert_eq!(
+            json!([line["sequence"], line["body_sha256"], hex::encode(Sha256::digest(body)), line["last"]]),
+            json!([sequence, hash, hash, sequence == count - 1])
+        );
+    }
+    assert_eq!(lines.next(), None);
+}
+
+#[tokio::test]
+async fn continuing_adds_new_events_and_changes_no_other_file() {
+    let relay = Relay::start().await;
+    relay.store("one", b"1").await;
+    relay.store("two", &vec![b'x'; 5 << 20]).await;
+    let file = relay.config.dir().join("demo.jsonl");
+    let export = ["events", "export", "demo", "-o", file.to_str().expect("UTF-8")];
+    let again = [&export[..], &["--continue"]].concat();
+    std::fs::write(&file, "{\"sour").expect("half a line");
+    assert_says(&relay.run(&export).await, 2, &["already exists", "--continue"]);
+    assert_says(&relay.run(&again).await, 0, &["Exported 2 events"]);
+    assert_says(&relay.run(&again).await, 0, &["Exported 0 events"]);
+    relay.store("three", b"").await;
+    assert_says(&relay.run(&again).await, 0, &["Exported 1 event "]);
+    let found: Vec<Value> = lines(&file).map(|line| json!([line["sequence"], line["last"]])).collect();
+    assert_eq!(json!(found), json!([[1, false], [2, false], [3, true]]));
+
+    let line =
+        |source, sequence| format!("{{\"source\":\"{source}\",\"sequence\":{sequence},\"last\":false}}\n");
+    for other in
+        ["notes".to_owned(), "notes\n".to_owned(), line("stripe", 1), line("demo", 2) + &line("demo", 1)]
+    {
+        std::fs::write(&file, &other).expect("another file");
+        assert_says(&relay.run(&again).await, 2, &["was not written by"]);
+        assert_eq!(std::fs::read_to_string(&file).expect("the file"), other);
+    }
+}
+
+#[tokio::test]
+async fn credentials_are_masked_in_exports_and_match_no_search() {
+    let relay = Relay::with(
+        "  stripe:\n    verifier: {type: token, from: ['header:X-Pass', 'query:pass', 'json:/pin']}\n    \
+         secret: the-sources-own-key\n",
+    )
+    .await;
+    let own = "the-sources-own-key";
+    let headers = [("x-TWICE", "a"), ("X-Pass", own), ("Authorization", "in-header"), ("X-Twice", "b")];
+    let body = json!({"pin": own, "password": "in-body", "to": ["ada@example.com"]}).to_string();
+    let target = format!("/ingest/stripe?pass={own}&token=in-query&tenant=acme");
+    let response =
+        exchange(relay.ingest.address().await, &request("POST", &target, &headers, body.as_bytes())).await;
+    assert_eq!(response.status, 202, "{}", response.text());
+
+    let export =
+        relay.run(&["events", "export", "stripe", "--where", "ada@example.com"]).await.expect_success();
+    let [line] = &parsed(&export.stdout)[..] else { panic!("{export:?}") };
+    assert_eq!(line["path"], "/ingest/stripe?pass=***&token=***&tenant=acme");
+    let masked = r#"["x-TWICE","a"],["X-Pass","***"],["Authorization","***"],["X-Twice","b"]"#;
+    assert!(line["headers"].to_string().contains(masked), "{line}");
+    assert_eq!(line["body"], body);
+    let found = ["ada@example.com", "acme", "b", line["event_id"].as_str().expect("an id")];
+    for search in found.into_iter().chain([own, "in-header", "in-query", "in-body", "headers.x-pass^=the"]) {
+        let list = relay.run(&["events", "list", "stripe", search, "--json"]).await.expect_success();
+        assert_eq!(sequences(&list.stdout).len(), usize::from(found.contains(&search)), "{search}");
+    }
+}
+
+#[tokio::test]
+async fn search_with_a_listeners_token_scans_and_says_how_far_it_got() {
+    let context = TestContext::start("").await;
+    fill(&context.relay, 2_010).await;
+    let as_listener = async |more: &[&str]| {
+        let running = context.ctl(&[&["events", "list", "demo", "--json", "--token", TOKEN], more].concat());
+        let running = running.start();
+        assert!(running.wait_exit(10 * TIMEOUT).await.success(), "{}", running.logs());
+        (sequences(&running.stdout()), running.logs())
+    };
+    // The command stops after 20 pages, which have at most 100 events that match.
+    let (found, logs) = as_listener(&["method=POST", "--limit", "5000"]).await;
+    let end = found.last().expect("an event");
+    assert!(
+        logs.contains(&format!("Searched up to demo/{end}. Continue there with --before {end}.")),
+        "{logs}"
+    );
+    assert_eq!(as_listener(&["3", "--before", &end.to_string()]).await.0, [3]);
+}

@@ -1,0 +1,20 @@
+//! Plans and performs erasures. A plan is a POST, because proxies log URLs.
+
+use crate::http::error::Error;
+use crate::http::{Json, RequestContext};
+use hooks_api::erasure::{ErasurePlan, ErasureQuery, ErasureResult, NewErasure};
+
+pub async fn plan(
+    context: RequestContext,
+    Json(query): Json<ErasureQuery>,
+) -> Result<Json<ErasurePlan>, Error> {
+    Ok(Json(super::plan::plan(&context, query).await?))
+}
+
+pub async fn erase(
+    context: RequestContext,
+    Json(new): Json<NewErasure>,
+) -> Result<Json<ErasureResult>, Error> {
+    let db = context.connection().await?;
+    Ok(Json(super::erase(&db, &context.actor(), &new.events).await?))
+}

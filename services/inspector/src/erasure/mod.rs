@@ -1,0 +1,46 @@
+//! Erases the content of events (ADR 25). A plan only reads. An erasure names its events, so it erases exactly what the
+//! administrator has seen, and never holds the text that was searched for.
+
+pub mod api;
+mod needle;
+pub(crate) mod pages;
+mod plan;
+mod scan;
+pub mod store;
+
+use crate::http::error::Error;
+use hooks_api::erasure::{ErasureResult, EventKey, MAX_EVENTS};
+use hooks_core::audit::{Actor, Entry, record};
+use hooks_core::db::{Connection, transaction};
+use serde_json::json;
+use std::collections::BTreeSet;
+
+/// Erases the events and adds one entry to the audit log, in one transaction.
+async fn erase(db: &Connection, actor: &Actor, events: &[EventKey]) -> Result<ErasureResult, Error> {
+    check_count(events)?;
+    transaction(db, async {
+        let result = store::erase(db, events).await?;
+        if result.erased > 0 {
+            record(db, actor, audit_entry(events, result)).await?;
+        }
+        Ok(result)
+    })
+    .await
+}
+
+fn check_count(events: &[EventKey]) -> Result<(), Error> {
+    if (1..=MAX_EVENTS).contains(&events.len()) {
+        return Ok(());
+    }
+    Err(Error::invalid(format!("events: must have 1 to {MAX_EVENTS} items")))
+}
+
+fn audit_entry(events: &[EventKey], result: ErasureResult) -> Entry {
+    let subject = match events {
+        [event] => event.to_string(),
+        _ => "events".to_owned(),
+    };
+    let sources: BTreeSet<&str> = events.iter().map(|event| event.source.as_str()).collect();
+    let details = json!({"sources": sources, "cancelled_deliveries": result.cancelled_deliveries});
+    Entry::new("event.erase", subject).affected(result.erased).details(details)
+}

@@ -1,0 +1,45 @@
+//! Erases one event from its page.
+
+use super::store;
+use crate::http::error::Error;
+use crate::http::{RequestContext, Response};
+use crate::ui::fields::button;
+use crate::ui::layout::detail;
+use crate::ui::links::event_path;
+use hooks_api::erasure::EventKey;
+use maud::html;
+
+fn event_key(context: &RequestContext) -> Result<EventKey, Error> {
+    Ok(EventKey { source: context.param("source").to_owned(), sequence: context.sequence()? })
+}
+
+/// Asks on a page of its own, because a dialog needs scripts.
+pub async fn confirm(context: RequestContext) -> Result<Response, Error> {
+    let event = event_key(&context)?;
+    let here = event_path(&event.source, event.sequence, "");
+    let found = store::find(&*context.connection().await?, &event).await?;
+    found.ok_or(Error::NotFound("event, or it is erased already"))?;
+    let content = html! { div.card.setup {
+        ul {
+            li { "Its body, headers, path and sender's address are erased, with the responses of receivers." }
+            li { "Its pending and failed deliveries are cancelled, and nobody can replay it." }
+            li { "Its number, ids, type and time stay." }
+        }
+        p {
+            "You cannot undo this. Backups and receivers keep their copies: see "
+            a href="/help/guides/erase" { "Erase a person's data" } "."
+        }
+        div.buttons {
+            (button(&context, &format!("{here}/erase"), "Erase event", "danger", None))
+            a.button href=(here) { "Cancel" }
+        }
+    } };
+    Ok(detail(&context, (&event.to_string(), &here), &format!("Erase {event}?"), content))
+}
+
+pub async fn erase(context: RequestContext) -> Result<Response, Error> {
+    let event = event_key(&context)?;
+    let here = event_path(&event.source, event.sequence, "");
+    super::erase(&*context.connection().await?, &context.actor(), &[event]).await?;
+    Ok(Response::see(here))
+}

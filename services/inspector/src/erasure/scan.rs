@@ -1,0 +1,91 @@
+//! Reads every stored event, source by source and oldest first, and looks for a text. It does not use the search index,
+//! which has only whole values.
+
+use super::needle::{Finding, Needle};
+use super::store::{self, Content};
+use crate::http::error::Error;
+use crate::http::paging;
+use hooks_api::Timestamp;
+use hooks_api::erasure::{ErasurePlan, MAX_EVENTS, PlannedEvent};
+use hooks_core::db::Connection;
+use hooks_core::event::decode_headers;
+use hooks_core::event_days::day_after;
+use std::collections::BTreeMap;
+use std::time::{Duration, Instant};
+
+/// How long one request scans. It holds a connection of the pool meanwhile.
+const SCAN_TIME: Duration = Duration::from_secs(3);
+
+/// A source, and the sequence up to which it has been scanned. Sources whose names sort before it are done.
+type Position = (String, i64);
+
+pub struct Scan {
+    pub needle: Needle,
+    pub from: Option<Timestamp>,
+    pub until: Option<Timestamp>,
+}
+
+impl Scan {
+    /// Scans from `start` up to the `heads` of the sources, or until the time is up or the response is full.
+    pub async fn run(
+        &self,
+        db: &Connection,
+        heads: &BTreeMap<String, i64>,
+        start: Option<Position>,
+    ) -> Result<ErasurePlan, Error> {
+        let (first, first_after) = start.unwrap_or_default();
+        let (mut plan, deadline) = (ErasurePlan::default(), Instant::now() + SCAN_TIME);
+        for (source, head) in heads.range(first.clone()..) {
+            let mut after = if *source == first { first_after } else { 0 };
+            while after < *head {
+                after = self.step(db, source, after, deadline, &mut plan).await?.unwrap_or(*head);
+                if Instant::now() > deadline || plan.events.len() + plan.unreadable.len() >= MAX_EVENTS {
+                    return Ok(ErasurePlan { next: Some(paging::encode(&(source, after))), ..plan });
+                }
+            }
+        }
+        Ok(plan)
+    }
+
+    /// Scans the next events of one day. Returns the sequence that it has reached, or None if the source has no more.
+    async fn step(
+        &self,
+        db: &Connection,
+        source: &str,
+        after: i64,
+        deadline: Instant,
+        plan: &mut ErasurePlan,
+    ) -> Result<Option<i64>, Error> {
+        let Some(span) = day_after(db, source, after).await? else { return Ok(None) };
+        let from = self.from.map_or(span.day.start(), |from| from.0.max(span.day.start()));
+        let until = self.until.map_or(span.day.end(), |until| until.0.min(span.day.end()));
+        let batch = store::contents(db, source, after, from..until).await?;
+        let needle = self.needle.clone();
+        // Decompressing and decoding take a while, which must not hold up other requests.
+        let examined = tokio::task::spawn_blocking(move || examine(&needle, batch, deadline));
+        let mut reached = span.last_sequence;
+        for (event, finding) in examined.await.map_err(|_| Error::Internal)? {
+            reached = Some(event.sequence);
+            plan.scanned += 1;
+            match finding {
+                Finding::Present => plan.events.push(event),
+                Finding::Unreadable => plan.unreadable.push(event.key()),
+                Finding::Absent => {}
+            }
+        }
+        Ok(reached)
+    }
+}
+
+/// Examines the events in order until the deadline, but at least one.
+fn examine(needle: &Needle, batch: Vec<Content>, deadline: Instant) -> Vec<(PlannedEvent, Finding)> {
+    let mut examined = Vec::new();
+    for content in batch {
+        let finding = needle.search(&content.target, &decode_headers(&content.headers), &content.body.into());
+        examined.push((content.event, finding));
+        if Instant::now() > deadline {
+            break;
+        }
+    }
+    examined
+}

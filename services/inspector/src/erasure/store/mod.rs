@@ -1,0 +1,58 @@
+//! The SQL of erasures, with typed functions around it.
+
+use hooks_api::erasure::{ErasureResult, EventKey, PlannedEvent};
+use hooks_core::db::{Connection, FromRow, StoreError};
+use hooks_core::event_days::day_containing;
+use std::ops::Range;
+use time::OffsetDateTime;
+
+hooks_core::statements! {
+    CONTENTS = include_str!("contents.sql");
+    /// The event $2 of source $1, received in [$3, $4), unless it is erased.
+    INTACT =
+        "select source, sequence, event_type, received_at from hooks_relay.events
+         where source = $1 and sequence = $2 and received_at >= $3 and received_at < $4 and erased_at is null";
+    /// Erases the events $2 of the sources $1.
+    ERASE = "select events as erased, cancelled as cancelled_deliveries from hooks_relay.erase_events($1, $2)";
+}
+
+/// The most events, and about the most bytes of bodies, that a scan holds in memory.
+const BATCH_EVENTS: i64 = 200;
+const BATCH_BYTES: i64 = 8 << 20;
+
+/// An event with everything that an erasure removes from it and that can contain text.
+#[derive(FromRow)]
+pub(super) struct Content {
+    #[from_row(flatten)]
+    pub event: PlannedEvent,
+    pub target: Vec<u8>,
+    pub headers: Vec<u8>,
+    pub body: Vec<u8>,
+}
+
+/// The next events after a sequence. `received` lies within one day.
+pub(super) async fn contents(
+    db: &Connection,
+    source: &str,
+    after: i64,
+    received: Range<OffsetDateTime>,
+) -> Result<Vec<Content>, StoreError> {
+    Ok(db
+        .list(CONTENTS, &[&source, &after, &received.start, &received.end, &BATCH_EVENTS, &BATCH_BYTES])
+        .await?)
+}
+
+/// None if the event is missing or erased.
+pub(super) async fn find(db: &Connection, event: &EventKey) -> Result<Option<PlannedEvent>, StoreError> {
+    let Some(day) = day_containing(db, &event.source, event.sequence).await? else { return Ok(None) };
+    Ok(db.find(INTACT, &[&event.source, &event.sequence, &day.start(), &day.end()]).await?)
+}
+
+/// Needs a transaction.
+pub(super) async fn erase(db: &Connection, events: &[EventKey]) -> Result<ErasureResult, StoreError> {
+    // Large bodies and many deliveries need more than the usual limit. A handler may take 30 seconds.
+    db.batch_execute("set local statement_timeout = '25s'").await?;
+    let (sources, sequences): (Vec<&str>, Vec<i64>) =
+        events.iter().map(|event| (event.source.as_str(), event.sequence)).unzip();
+    Ok(db.find(ERASE, &[&sources, &sequences]).await?.unwrap_or_default())
+}

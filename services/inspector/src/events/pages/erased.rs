@@ -1,0 +1,49 @@
+//! The page of an erased event: what remains of it, and who had received it.
+
+use super::split;
+use crate::event_log::store::erased::ErasedEvent;
+use crate::events::api::find_erased;
+use crate::http::error::Error;
+use crate::http::{RequestContext, Response};
+use crate::push::api::deliveries::details;
+use crate::push::pages::outcome::line;
+use crate::push::store::deliveries::ids_by_event;
+use crate::ui::fields::copyable;
+use crate::ui::layout::finding;
+use crate::ui::links::event_name;
+use crate::ui::words::{Tone, exact, full, full_or, when};
+use maud::html;
+
+pub async fn show(context: &RequestContext, source: &str, sequence: i64) -> Result<Response, Error> {
+    let ErasedEvent { event, erased_at } = find_erased(context, source, sequence).await?;
+    let deliveries = {
+        let db = context.connection().await?;
+        details(context, &db, &ids_by_event(&db, source, sequence).await?).await?
+    };
+    let notice = html! {
+        strong { "This event was erased " (when(erased_at)) "." }
+        " Its body, headers, path and sender are gone, and it cannot be sent again."
+    };
+    let content = html! {
+        div.event {
+            section id="result" aria-label="Result" {
+                ul.findings {
+                    (finding(Tone::Idle, notice, html! {}))
+                    @for delivery in &deliveries { (line(context, delivery, false)) }
+                }
+            }
+            p.about {
+                span { (source) "/" (sequence) }
+                span { "received " (when(event.received_at)) ", " (exact(event.received_at)) }
+            }
+            div.card { dl.facts {
+                dt { "Event id" } dd { (copyable("event-id", &event.event_id)) }
+                dt { "Delivery id" } dd { (copyable("delivery-id", event.delivery_id())) }
+                dt { "Provider's time" } dd { (full_or(event.provider_timestamp, "none given")) }
+                dt { "Erased" } dd { (full(erased_at)) }
+            } }
+        }
+    };
+    let name = event_name(event.event_type.as_deref(), &event.method);
+    split::page(context, &event, &name, content).await
+}

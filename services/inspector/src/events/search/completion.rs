@@ -1,0 +1,160 @@
+//! Completes event types and field paths from recent events. It never offers a value of a field, nor a field that holds
+//! a credential. Nothing is cached, so an erasure takes effect at once.
+
+use super::{MAX_DEPTH, MAX_INDEXED_BODY, search_for};
+use crate::event_log::schemes::Schemes;
+use crate::event_log::store::days;
+use crate::event_log::store::events::{self, DayFilter, EventRow, Hit};
+use crate::http::error::Error;
+use hooks_api::events::{Completion, CompletionKind};
+use hooks_core::day::Day;
+use hooks_core::db::{Connection, StoreError};
+use hooks_core::event::decode_headers;
+use hooks_filter::{Document, Filter, split_types};
+use std::collections::{BTreeMap, HashMap};
+use std::sync::Arc;
+use time::{Date, OffsetDateTime};
+
+/// As many as fit below a search box.
+const MAX_COMPLETIONS: usize = 20;
+/// The newest events whose types are offered, and the days with events on which they are looked for.
+const RECENT_EVENTS: usize = 500;
+const RECENT_DAYS: usize = 7;
+/// The events of one source and type whose fields are offered. They mostly have the same fields.
+const SAMPLES_PER_TYPE: usize = 2;
+/// Bound the work for one keystroke: events whose fields are offered, and the bytes of their bodies.
+const MAX_SAMPLES: usize = 60;
+const MAX_SAMPLE_BYTES: usize = 2 << 20;
+/// Paths that are tried out on their event. Each costs a pass over it.
+const MAX_TRIED: usize = 200;
+
+/// The types and fields in recent events of the sources that contain `typed`, in any case. Types come first, and
+/// shorter texts before longer ones.
+pub async fn complete(
+    db: &Connection,
+    sources: &[String],
+    schemes: Arc<Schemes>,
+    typed: &str,
+) -> Result<Vec<Completion>, Error> {
+    let rows = recent(db, sources).await?;
+    let samples = samples(db, &rows).await?;
+    let typed = typed.to_lowercase();
+    // Parsing the bodies takes a while, which must not hold up other requests.
+    let completing = tokio::task::spawn_blocking(move || {
+        let is_wanted = |text: &str| text.to_lowercase().contains(&typed);
+        let types = types(&rows, is_wanted).into_iter().map(|text| (CompletionKind::Type, text));
+        let fields =
+            fields(&samples, &schemes, is_wanted).into_iter().map(|text| (CompletionKind::Field, text));
+        types.chain(fields).take(MAX_COMPLETIONS).map(|(kind, text)| Completion { text, kind }).collect()
+    });
+    completing.await.map_err(|_| Error::Internal)
+}
+
+/// The newest events that are not erased, newest first.
+async fn recent(db: &Connection, sources: &[String]) -> Result<Vec<EventRow>, StoreError> {
+    let days = days::days(db, sources, OffsetDateTime::UNIX_EPOCH.date(), Date::MAX).await?;
+    let mut rows = Vec::new();
+    for day in days.into_iter().take(RECENT_DAYS) {
+        let filter = DayFilter { sources, day, from: None, until: None, behind: None };
+        let ranges = events::ranges(db, &filter).await?;
+        rows.extend(events::list(db, day, &ranges, (RECENT_EVENTS - rows.len()) as i64).await?);
+        if rows.len() == RECENT_EVENTS {
+            break;
+        }
+    }
+    rows.retain(|row| row.erased_at.is_none());
+    Ok(rows)
+}
+
+/// Reads the headers and bodies of a few events of each type.
+async fn samples(db: &Connection, rows: &[EventRow]) -> Result<Vec<Hit>, StoreError> {
+    let (mut per_type, mut bytes) = (HashMap::new(), 0);
+    let mut chosen = Vec::new();
+    for row in rows.iter().filter(|row| row.body_bytes <= MAX_INDEXED_BODY) {
+        let count = per_type.entry((&row.source, &row.event_type)).or_insert(0);
+        if *count < SAMPLES_PER_TYPE && chosen.len() < MAX_SAMPLES && bytes < MAX_SAMPLE_BYTES {
+            *count += 1;
+            bytes += row.body_bytes as usize;
+            chosen.push(row);
+        }
+    }
+    let mut samples = Vec::new();
+    for of_day in
+        chosen.chunk_by(|row, next| Day::containing(row.received_at) == Day::containing(next.received_at))
+    {
+        let keys: Vec<_> = of_day.iter().map(|row| (row.source.clone(), row.sequence)).collect();
+        let day = Day::containing(of_day[0].received_at);
+        samples.extend(events::hits(db, day, &keys, keys.len() as i64, true).await?);
+    }
+    Ok(samples)
+}
+
+/// Conditions such as `type=push`.
+fn types(rows: &[EventRow], is_wanted: impl Fn(&str) -> bool) -> Vec<String> {
+    let names = rows.iter().filter_map(|row| row.event_type.as_deref()).flat_map(split_types);
+    let mut texts: Vec<_> =
+        names.filter_map(|name| search_for("type", name)).filter(|text| is_wanted(text)).collect();
+    texts.sort_by(|text, other| (text.len(), text).cmp(&(other.len(), other)));
+    texts.dedup();
+    texts
+}
+
+/// Paths such as `body.data.id`.
+fn fields(samples: &[Hit], schemes: &Schemes, is_wanted: impl Fn(&str) -> bool) -> Vec<String> {
+    let (mut documents, mut bytes) = (Vec::new(), 0);
+    // The shortest paths, each with the number of a document that has it.
+    let mut shortest = BTreeMap::new();
+    for sample in samples {
+        let headers = decode_headers(&sample.headers);
+        let document = Document::event(&sample.filter_input(&headers));
+        // Compressed bodies show their size only now.
+        bytes += document.body_bytes();
+        if bytes > MAX_SAMPLE_BYTES {
+            break;
+        }
+        each_path(&sample.row, &headers, &document, schemes, &mut |path| {
+            if is_wanted(&path) && !path.contains(char::is_control) {
+                shortest.entry((path.len(), path)).or_insert(documents.len());
+            }
+            if shortest.len() > MAX_TRIED {
+                shortest.pop_last();
+            }
+        });
+        documents.push(document);
+    }
+    // A name with a dot or a space makes a path that means something else.
+    let finds =
+        |path: &str, document| Filter::read(&format!("{path}?")).is_ok_and(|filter| filter.matches(document));
+    let usable = shortest.into_iter().filter(|((_, path), number)| finds(path, &documents[*number]));
+    usable.map(|((_, path), _)| path).take(MAX_COMPLETIONS).collect()
+}
+
+/// Visits the paths of the event's values, except those of credentials.
+fn each_path(
+    row: &EventRow,
+    headers: &[hooks_core::event::Header],
+    document: &Document,
+    schemes: &Schemes,
+    visit: &mut dyn FnMut(String),
+) {
+    let names = headers.iter().map(|(name, _)| String::from_utf8_lossy(name).to_ascii_lowercase());
+    for name in names.filter(|name| !schemes.hides_header(&row.source, name)) {
+        visit(format!("headers.{name}"));
+    }
+    let query = row.target.splitn(2, |byte| *byte == b'?').nth(1).unwrap_or_default();
+    for (name, value) in url::form_urlencoded::parse(query) {
+        // A parameter without a value may be a key itself.
+        if !value.is_empty() && !schemes.hides_parameter(&row.source, &name) {
+            visit(format!("query.{name}"));
+        }
+    }
+    let credentials = schemes.locations(&row.source).credential_fields();
+    if !credentials.contains("") {
+        document.each_value(MAX_DEPTH, &mut |path, value| {
+            if value.is_some() && !path.split('.').any(|name| credentials.contains(name)) {
+                visit(format!("body.{path}"));
+            }
+            true
+        });
+    }
+}

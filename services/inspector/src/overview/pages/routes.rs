@@ -1,0 +1,114 @@
+//! Where the events of each source go, and the state of each route.
+
+use crate::http::error::Error;
+use crate::http::{RequestContext, encode};
+use crate::push::pages::status::{Row, StatusList};
+use crate::sources::pages::sources::provider;
+use crate::sources::pages::status::short;
+use crate::ui::fields::filter_text;
+use crate::ui::phrases::counted;
+use crate::ui::words::{Tone, grouped, status, when};
+use hooks_api::SubscriptionState;
+use hooks_api::overview::Period;
+use hooks_api::push::Subscription;
+use hooks_api::sources::{Source, SourceStatus};
+use hooks_core::config::SYSTEM_SOURCE;
+use maud::{Markup, html};
+use std::cmp::Reverse;
+use std::collections::HashMap;
+
+/// Sources on the page, and subscriptions of each. Together they fit one [`StatusList`].
+const MAX_SOURCES: usize = 8;
+const MAX_SUBSCRIPTIONS: usize = 4;
+
+/// The sources to show: first those with a subscription that fails or is paused, then those with the newest events.
+fn choose<'a>(sources: &'a [Source], subscriptions: &[Subscription]) -> Vec<&'a Source> {
+    let is_stuck = |subscription: &&Subscription| {
+        crate::push::pages::status::problem(subscription).is_some()
+            || subscription.state != SubscriptionState::Active
+    };
+    let mut ranks: HashMap<&str, usize> = HashMap::new();
+    for (rank, subscription) in subscriptions.iter().filter(is_stuck).enumerate() {
+        ranks.entry(&subscription.source).or_insert(rank);
+    }
+    let is_hidden = |source: &Source| source.name == SYSTEM_SOURCE || source.status == SourceStatus::Deleted;
+    let mut chosen: Vec<&Source> =
+        sources.iter().filter(|source| source.push_subscriptions > 0 || !is_hidden(source)).collect();
+    chosen.sort_by_key(|source| {
+        (ranks.get(source.name.as_str()).copied().unwrap_or(usize::MAX), Reverse(source.last_received_at))
+    });
+    chosen
+}
+
+/// `subscriptions` are sorted by urgency. `received` has the number of events of each source in the period.
+pub async fn show(
+    context: &RequestContext,
+    sources: &[Source],
+    subscriptions: &[Subscription],
+    received: &HashMap<String, i64>,
+    period: Period,
+) -> Result<Markup, Error> {
+    let all = choose(sources, subscriptions);
+    let shown = &all[..all.len().min(MAX_SOURCES)];
+    let mut listed = Vec::new();
+    for source in shown {
+        let own = subscriptions.iter().filter(|subscription| subscription.source == source.name);
+        listed.extend(own.take(MAX_SUBSCRIPTIONS).cloned());
+    }
+    let statuses = StatusList::load(context, listed).await?;
+    Ok(html! {
+        h2 { "Routes" }
+        ul.routes.card { @for source in shown { li {
+            (origin(source, received.get(&source.name).copied(), period))
+            (destinations(context, source, &statuses.rows))
+        } } }
+        @if all.len() > shown.len() { p {
+            "Showing " (shown.len()) " of " (grouped(all.len() as i64)) " sources. "
+            a href="/sources" { "All sources" }
+        } }
+    })
+}
+
+fn origin(source: &Source, received: Option<i64>, period: Period) -> Markup {
+    html! { div.origin {
+        a href=(format!("/sources/{}", encode(&source.name))) { (source.name) }
+        " " span.faint { (provider(source)) }
+        @if source.paused || source.status != SourceStatus::Active { " " (short(source)) }
+        small { @match source.last_received_at {
+            Some(at) => {
+                @if let Some(received) = received {
+                    (counted(received, "event")) " in the last " (period.as_str()) " · "
+                }
+                "newest " (when(at))
+            },
+            None => "No events yet",
+        } }
+    } }
+}
+
+fn destinations(context: &RequestContext, source: &Source, rows: &[Row]) -> Markup {
+    let rows: Vec<&Row> = rows.iter().filter(|row| row.subscription.source == source.name).collect();
+    let name = encode(&source.name);
+    let more = source.push_subscriptions - rows.len() as i64;
+    html! { ul {
+        @for row in &rows { li class=(row.tone.class()) {
+            div {
+                a href=(row.path()) { (row.subscription.settings.name) }
+                @if let Some(filter) = &row.subscription.settings.r#where { code { (filter_text(filter)) } }
+            }
+            div { (status(row.tone, row.words())) }
+        } }
+        @if more > 0 { li { div {
+            a href=(format!("/push?source={name}")) { (counted(more, "more subscription")) }
+        } } }
+        @if source.listeners > 0 { li.good {
+            div { a href="/sources#listeners" { (counted(source.listeners, "listener")) } }
+            div { (status(Tone::Good, "Connected.")) }
+        } } @else if rows.is_empty() { li.none {
+            div.faint { "No subscription" }
+            @if context.caller.is_admin() { div {
+                a href=(format!("/push?new=1&source={name}")) { "Add one" span.sr { " for " (source.name) } }
+            } }
+        } }
+    } }
+}

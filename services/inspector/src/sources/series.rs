@@ -1,0 +1,86 @@
+//! Turns samples into the lines of plots.
+
+use super::store::samples::{self, Sample};
+use crate::ui::period;
+use crate::ui::plot::{MAX_POINTS, Span};
+use hooks_api::Timestamp;
+use hooks_api::overview::{Period, Point};
+use hooks_core::db::{Connection, StoreError};
+use std::collections::BTreeMap;
+use time::OffsetDateTime;
+
+/// The series whose subjects are other series, each combined over all sources or subscriptions.
+pub const TOTAL: &str = "total";
+/// Samples that one line reads for all its subjects: as many as a week has of one. More subjects get longer steps.
+const MAX_SAMPLES: i64 = 10_080;
+/// Fewer values would not show a trend.
+const MIN_POINTS: i64 = 12;
+
+/// The part of a period for which these subjects have samples.
+pub async fn span(
+    db: &Connection,
+    series: &str,
+    subjects: &[&str],
+    period: Period,
+) -> Result<Span, StoreError> {
+    let length = period::length(period);
+    let first = samples::beginning(db, series, subjects, OffsetDateTime::now_utc() - length).await?;
+    let points = (MAX_SAMPLES / subjects.len().max(1) as i64).clamp(MIN_POINTS, MAX_POINTS);
+    Ok(Span::fitted(length, first, points))
+}
+
+/// By how much the counters of these subjects grow per minute, together.
+pub async fn rate(
+    db: &Connection,
+    series: &str,
+    subjects: &[&str],
+    span: Span,
+) -> Result<Vec<Point>, StoreError> {
+    let samples = samples::steps(db, series, subjects, (span.from, span.to), span.step).await?;
+    let mut sums: BTreeMap<OffsetDateTime, f64> = BTreeMap::new();
+    for point in rates(&samples) {
+        *sums.entry(point.at.0).or_default() += point.value;
+    }
+    Ok(sums.into_iter().map(|(at, value)| Point { at: Timestamp(at), value }).collect())
+}
+
+/// Events per minute between successive samples.
+pub fn rates(samples: &[Sample]) -> Vec<Point> {
+    let pairs = samples.windows(2).filter(|pair| pair[0].subject == pair[1].subject);
+    let rates = pairs.map(|pair| {
+        let minutes = ((pair[1].at - pair[0].at).as_seconds_f64() / 60.0).max(1.0);
+        let grown = (pair[1].value - pair[0].value).max(0.0);
+        Point { at: Timestamp(pair[1].at), value: grown / minutes }
+    });
+    rates.collect()
+}
+
+/// Which value stands for all samples of a step.
+#[derive(Debug, Clone, Copy)]
+pub enum Summary {
+    Max,
+    Min,
+    Mean,
+}
+
+/// The values of one subject, one for each step.
+pub async fn values(
+    db: &Connection,
+    series: &str,
+    subject: &str,
+    span: Span,
+    summary: Summary,
+) -> Result<Vec<Point>, StoreError> {
+    let samples = samples::read(db, series, subject, span.from).await?;
+    let step_of = |sample: &Sample| sample.at.unix_timestamp() / span.step.whole_seconds();
+    let summarize = |step: &[Sample]| {
+        let values = step.iter().map(|sample| sample.value);
+        let value = match summary {
+            Summary::Max => values.reduce(f64::max)?,
+            Summary::Min => values.reduce(f64::min)?,
+            Summary::Mean => values.sum::<f64>() / step.len() as f64,
+        };
+        Some(Point { at: Timestamp(step.last()?.at), value })
+    };
+    Ok(samples.chunk_by(|a, b| step_of(a) == step_of(b)).filter_map(summarize).collect())
+}

@@ -1,0 +1,31 @@
+//! The choice between an hour, a day and a week on pages with plots.
+
+use crate::http::RequestContext;
+use hooks_api::overview::Period;
+use maud::{Markup, html};
+use time::Duration;
+
+pub fn length(period: Period) -> Duration {
+    match period {
+        Period::Hour => Duration::HOUR,
+        Period::Day => Duration::DAY,
+        Period::Week => Duration::WEEK,
+    }
+}
+
+/// The period that the address names, or the page's default.
+pub fn chosen(context: &RequestContext, default: Period) -> Period {
+    context.query.get("span").and_then(|name| name.parse().ok()).unwrap_or(default)
+}
+
+/// Links to the page at `path` for each period. `fragment` is empty, or `#` and the id of the plots.
+pub fn links(path: &str, fragment: &str, current: Period) -> Markup {
+    let names = [(Period::Hour, "1 hour"), (Period::Day, "24 hours"), (Period::Week, "7 days")];
+    html! { nav.group aria-label="Period" { @for (period, name) in names {
+        a.button.small href=(format!("{path}?span={period}{fragment}"))
+            aria-current=[(period == current).then_some("true")]
+        {
+            (name)
+        }
+    } } }
+}

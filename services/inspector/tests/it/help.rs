@@ -1,0 +1,41 @@
+//! Tests the documents that the inspector serves.
+
+use crate::test_app::{As, TestApp};
+use std::collections::BTreeMap;
+
+/// The addresses of the links in a page.
+fn links(page: &str) -> impl Iterator<Item = &str> {
+    page.split("<a href=\"").skip(1).filter_map(|rest| rest.split('"').next())
+}
+
+#[tokio::test]
+async fn every_link_in_the_guide_leads_to_a_page_and_its_heading() {
+    let app = TestApp::open().await;
+    app.user("admin", "ada@example.com", &[]).await;
+    let member = app.user("member", "mem@example.com", &["alpha"]).await;
+    assert!(links(&app.get(As::Browser(&member), "/events").await.text()).any(|link| link == "/help"));
+    let mut pages: BTreeMap<String, String> = BTreeMap::new();
+    let mut queue = vec!["/help".to_owned()];
+    while let Some(link) = queue.pop() {
+        let (path, heading) = link.split_once('#').unwrap_or((&link, "main"));
+        if !pages.contains_key(path) {
+            let response = app.get(As::Browser(&member), path).await;
+            let page = response.text();
+            assert_eq!(response.status, 200, "{path}");
+            assert!(
+                !page.contains("<h1></h1>") && !page.contains(" style=\"") && !page.contains("<!--"),
+                "{path}"
+            );
+            assert_eq!(
+                links(&page).find(|link| !link.starts_with('/') && !link.contains("://")),
+                None,
+                "{path}"
+            );
+            queue.extend(links(&page).filter(|link| link.starts_with("/help")).map(str::to_owned));
+            pages.insert(path.to_owned(), page);
+        }
+        assert!(pages[path].contains(&format!("id=\"{heading}\"")), "{link}");
+    }
+    assert!(pages["/help/providers/stripe"].contains("Stripe") && pages.len() > 50, "{:?}", pages.keys());
+    assert_eq!(app.get(As::Browser(&member), "/help/guides/nothing").await.status, 404);
+}

@@ -1,0 +1,216 @@
+//! Tests the search for bare values, its index, and completions.
+
+use crate::events::all;
+use crate::test_app::{As, Stored, TestApp};
+use rand::rngs::StdRng;
+use rand::seq::IndexedRandom as _;
+use rand::{Rng as _, SeedableRng as _};
+use serde_json::{Value, json};
+use url::form_urlencoded::byte_serialize;
+
+/// Sources whose credentials have names that do not look like one.
+const SOURCES: &str = "sources:
+  alpha: {verifier: {type: token, from: 'header:X-Passphrase'}}
+  beta: {verifier: microsoft_graph}
+";
+
+/// The sequences that a search finds on all its pages, oldest first.
+async fn search(app: &TestApp, token: &str, text: &str) -> Vec<i64> {
+    let path = format!("/api/events?limit=500&q={}", byte_serialize(text.as_bytes()).collect::<String>());
+    all(app, token, &path).await.into_iter().rev().map(|(_, sequence)| sequence).collect()
+}
+
+async fn store(app: &TestApp, source: &str, age: &str, bodies: &[Value]) {
+    let texts: Vec<String> = bodies.iter().map(Value::to_string).collect();
+    let events: Vec<_> =
+        texts.iter().map(|text| Stored { body: text.as_bytes(), ..Stored::default() }).collect();
+    app.store(source, age, &events).await;
+}
+
+async fn completions(app: &TestApp, caller: As<'_>, query: &str) -> Vec<String> {
+    let response = app.get(caller, &format!("/api/events/completions?{query}")).await;
+    assert_eq!(response.status, 200, "{}", response.text());
+    let json = response.json();
+    let items = json["items"].as_array().expect("a list").iter();
+    items.map(|item| item["text"].as_str().expect("a text").to_owned()).collect()
+}
+
+/// Numbers are above 10,000, because the query of each stored event contains its position.
+fn payload(random: &mut StdRng, depth: usize) -> Value {
+    let number = random.random_range(10_000..10_300);
+    match random.random_range(if depth == 0 { 0..6 } else { 4..9 }) {
+        0 => json!(number),
+        1 => json!(format!("cus_{number}")),
+        2 => json!(format!("ada+{number}@example.com")),
+        3 => json!(format!("Zoë, no. {}", number % 20)),
+        4 => json!(format!("{number}")),
+        5 => json!(-number),
+        6 => (0..3).map(|_| payload(random, depth - 1)).collect(),
+        _ => (0..3).map(|name| (format!("field{name}"), payload(random, depth - 1))).collect(),
+    }
+}
+
+/// The texts of all strings and numbers.
+fn values(value: &Value) -> Vec<String> {
+    match value {
+        Value::Array(items) => items.iter().flat_map(values).collect(),
+        Value::Object(members) => members.values().flat_map(values).collect(),
+        Value::String(text) => vec![text.clone()],
+        other => vec![other.to_string()],
+    }
+}
+
+#[tokio::test]
+async fn search_for_random_values_agrees_with_a_scan() {
+    let app = TestApp::open().await;
+    let admin = app.admin_token().await;
+    let seed = rand::random();
+    let mut random = StdRng::seed_from_u64(seed);
+    // A complete block of the index, and some more.
+    let bodies: Vec<Value> = (0..1_100).map(|_| json!({"data": payload(&mut random, 3)})).collect();
+    store(&app, "alpha", "1 hour", &bodies).await;
+    app.indexed().await;
+    let values: Vec<Vec<String>> = bodies.iter().map(values).collect();
+    for round in 0..60 {
+        let of_event = values.choose(&mut random).expect("an event");
+        let wanted: Vec<&String> = of_event.choose_multiple(&mut random, 1 + round % 2).collect();
+        let has_all = |own: &[String]| wanted.iter().all(|value| own.contains(value));
+        let expected: Vec<i64> = (1..).zip(&values).filter(|(_, own)| has_all(own)).map(|(n, _)| n).collect();
+        let typed =
+            |value: &&String| if value.contains(' ') { format!("\"{value}\"") } else { (*value).clone() };
+        let text = wanted.iter().map(typed).collect::<Vec<_>>().join(" ");
+        assert_eq!(search(&app, &admin, &text).await, expected, "{text} with the seed {seed}");
+    }
+}
+
+#[tokio::test]
+async fn bare_value_is_found_in_every_part_of_an_event() {
+    let app = TestApp::open().await;
+    let admin = app.admin_token().await;
+    let form = [("Content-Type", "application/x-www-form-urlencoded")];
+    let none = Stored::default();
+    let events = [
+        Stored { id: Some("wanted"), ..none },
+        Stored { kind: Some("wanted"), ..none },
+        Stored { headers: &[("X-Customer", "wanted")], ..none },
+        Stored { body: br#"{"a": [{"b": "want\u0065d", "price": 25.50}]}"#, ..none },
+        Stored { headers: &form, body: b"a=wanted&b=ada%40example.com", ..none },
+        Stored { body: br#"{"wanted": "not wanted"}"#, ..none },
+    ];
+    app.store("alpha", "1 hour", &events).await;
+    app.indexed().await;
+    assert_eq!(search(&app, &admin, "wanted").await, [1, 2, 3, 4, 5]);
+    assert_eq!(search(&app, &admin, "25.50").await, [4]);
+    assert_eq!(search(&app, &admin, "ada@example.com a=wanted").await, [5]);
+    assert_eq!(all(&app, &admin, "/api/events?type=wanted").await.len(), 2, "only ids and types");
+}
+
+#[tokio::test]
+async fn every_value_of_a_large_body_is_indexed() {
+    let app = TestApp::open().await;
+    let admin = app.admin_token().await;
+    // Each has 252 KB, and more entries than the pieces of a block may have.
+    let large = |first: i64| json!({"lines": (first..first + 36_000).collect::<Vec<_>>()});
+    store(&app, "alpha", "1 hour", &[json!({"a": 135_999}), large(100_000)]).await;
+    app.indexed().await;
+    store(&app, "alpha", "1 minute", &[large(135_999), json!({"a": 135_999})]).await;
+    app.indexed().await;
+    assert_eq!(search(&app, &admin, "135999").await, [1, 2, 3, 4]);
+    assert_eq!(search(&app, &admin, "lines=171998").await, [3]);
+    let sliced = app.db.query_one("select count(*) from search_terms where slice = 0", &[]).await;
+    assert_eq!(sliced.get::<_, i64>(0), 2);
+    // A search that read these bodies would find the new value.
+    app.db.execute(r#"update events set body = '{"a": "unindexed"}'"#, &[]).await;
+    assert_eq!(search(&app, &admin, "unindexed").await, [0; 0]);
+}
+
+#[tokio::test]
+async fn bare_value_is_found_in_bodies_beyond_the_limits_of_the_index() {
+    let app = TestApp::open().await;
+    let deep = (0..100).fold(json!("wanted"), |inner, _| json!([inner]));
+    store(&app, "alpha", "1 hour", &[deep, json!({"text": "x".repeat(300_000), "a": "wanted"}), json!({})])
+        .await;
+    app.indexed().await;
+    assert_eq!(search(&app, &app.admin_token().await, "wanted").await, [1, 2]);
+}
+
+#[tokio::test]
+async fn credentials_are_neither_found_nor_completed() {
+    let app = TestApp::open_with(SOURCES).await;
+    let admin = app.admin_token().await;
+    let headers =
+        [("X-Passphrase", "in-header"), ("Authorization", "in-authorization"), ("X-Shown", "shown")];
+    let body = br#"{"password": "in-body", "tokens": {"in-name": "in-object"}, "user": "shown"}"#;
+    app.store("alpha", "1 hour", &[Stored { headers: &headers, body, ..Stored::default() }]).await;
+    store(&app, "beta", "1 hour", &[json!({"value": [{"clientState": "of-graph", "id": "shown"}]})]).await;
+    app.indexed().await;
+    assert_eq!(search(&app, &admin, "shown").await, [1, 1]);
+    for credential in ["in-header", "in-authorization", "s3cret", "in-body", "in-object", "of-graph"] {
+        assert_eq!(search(&app, &admin, credential).await, [0; 0], "{credential}");
+    }
+    assert_eq!(
+        completions(&app, As::Token(&admin), "").await,
+        ["query.n", "body.user", "body.value.id", "headers.x-shown"]
+    );
+}
+
+/// A page ends after 2,000 candidates. So its `next` link would confirm a guess that the index knows.
+#[tokio::test]
+async fn right_guess_of_a_credential_gets_the_same_response_as_a_wrong_one() {
+    let app = TestApp::open_with(SOURCES).await;
+    let admin = app.admin_token().await;
+    let event = Stored {
+        headers: &[("X-Passphrase", "right")],
+        body: br#"{"password": "right"}"#,
+        ..Stored::default()
+    };
+    app.store("alpha", "1 hour", &[event]).await;
+    let copies = "with head as (update source_heads set last_sequence = 2501 where source = 'alpha')
+        insert into events (source, sequence, received_at, event_id, dedupe_key, method, target, headers, exact, body, body_sha256)
+        select source, sequence + n, received_at, event_id || n, dedupe_key, method, target, headers, exact, body, body_sha256
+        from events, generate_series(1, 2500) n";
+    app.db.execute(copies, &[]).await;
+    app.indexed().await;
+    for guess in ["wrong", "right", "s3cret", "headers.x-passphrase=right"] {
+        let response = app.get(As::Token(&admin), &format!("/api/events?q={guess}")).await;
+        assert_eq!(response.json(), json!({"items": []}), "{guess}");
+    }
+}
+
+#[tokio::test]
+async fn types_and_fields_of_visible_sources_are_completed() {
+    let app = TestApp::open().await;
+    let member = app.user("member", "mem@example.com", &["alpha"]).await;
+    let admin = app.admin_token().await;
+    let event = |kind, body| Stored { kind: Some(kind), body, ..Stored::default() };
+    let paid = br#"{"invoice": {"id": "in_1", "lines": [{"sku": 1}], "a b": 1}}"#;
+    app.store("alpha", "2 days", &[event("invoice.paid", paid)]).await;
+    app.store("alpha", "1 hour", &[event("ping, invoice sent", b"{}")]).await;
+    let wide: Value = (0..50).map(|n| (format!("field{n}"), Value::from(n))).collect();
+    let wide = wide.to_string();
+    app.store("beta", "1 hour", &[event("invoice.hidden", wide.as_bytes())]).await;
+    assert_eq!(
+        completions(&app, As::Browser(&member), "prefix=INV").await,
+        ["type=invoice.paid", "type=\"invoice sent\"", "body.invoice.id", "body.invoice.lines.sku"]
+    );
+    assert_eq!(completions(&app, As::Browser(&member), "prefix=type%3Dp").await, ["type=ping"]);
+    assert_eq!(completions(&app, As::Browser(&member), "source=beta").await, [""; 0]);
+    assert_eq!(completions(&app, As::Browser(&member), "prefix=in_1").await, [""; 0]);
+    assert_eq!(completions(&app, As::Token(&admin), "source=beta&prefix=inv").await, ["type=invoice.hidden"]);
+    assert_eq!(completions(&app, As::Token(&admin), "prefix=field").await.len(), 20);
+}
+
+#[tokio::test]
+async fn erased_event_is_neither_found_nor_completed() {
+    let app = TestApp::open().await;
+    let admin = app.admin_token().await;
+    let event = |kind| Stored { kind: Some(kind), body: br#"{"to": "ada"}"#, ..Stored::default() };
+    app.store("alpha", "1 hour", &[event("first"), event("second")]).await;
+    app.indexed().await;
+    app.db.query("select erase_events(array['alpha'], array[1]::bigint[])", &[]).await;
+    assert_eq!(search(&app, &admin, "ada").await, [2]);
+    for text in ["first", "type=first", "!body.to?"] {
+        assert_eq!(search(&app, &admin, text).await, [0; 0], "{text}");
+    }
+    assert_eq!(completions(&app, As::Token(&admin), "prefix=type").await, ["type=second"]);
+}

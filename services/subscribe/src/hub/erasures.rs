@@ -1,0 +1,72 @@
+//! Keeps erased events from being sent from memory. The hub polls a value that every erasure changes, and then drops
+//! all events in memory. Listeners pause while that value cannot be read. No notification is involved.
+
+use super::Hub;
+use crate::store;
+use hooks_core::db::StoreError;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+use uuid::Uuid;
+
+/// Also limits how often a long series of erasures reloads the rings.
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
+/// How long a check allows sending from memory. An erasure must take effect within five seconds (stream.md).
+const VALID_FOR: Duration = Duration::from_secs(4);
+
+/// The newest check. All events in memory were read after the erasure that set `revision`.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct ErasureCheck {
+    revision: Uuid,
+    /// A time before the revision was read.
+    began: Instant,
+}
+
+impl ErasureCheck {
+    fn is_valid(self) -> bool {
+        self.began.elapsed() < VALID_FOR
+    }
+}
+
+impl Hub {
+    /// Whether events in memory may be sent now. If not, a wake-up follows when they may.
+    pub fn may_send(&self) -> bool {
+        self.erasure_check.read().is_some_and(ErasureCheck::is_valid)
+    }
+
+    /// Checks for erasures now, so that a new listener gets no event that was erased before it connected.
+    pub async fn check_erasures(&self) -> Result<(), StoreError> {
+        let began = Instant::now();
+        let read = self.database.run(async move |connection| store::erasure_revision(&connection).await);
+        self.apply_check(ErasureCheck { revision: read.await?, began });
+        Ok(())
+    }
+
+    /// Polls while any source has a ring. Never returns.
+    pub(super) async fn watch_erasures(self: Arc<Self>) {
+        loop {
+            tokio::time::sleep(POLL_INTERVAL).await;
+            if self.active_sources().is_empty() {
+                continue;
+            }
+            let connection = self.link.connection().await;
+            let began = Instant::now();
+            if let Some(revision) = self.link.run(&connection, store::erasure_revision(&connection)).await {
+                self.apply_check(ErasureCheck { revision, began });
+            }
+        }
+    }
+
+    fn apply_check(&self, check: ErasureCheck) {
+        // Listeners wait for this lock, so none sees the new check together with old events.
+        let mut last = self.erasure_check.write();
+        let same = last.filter(|last| last.revision == check.revision);
+        if same.is_none() {
+            self.feeds.read().values().for_each(|feed| feed.reload());
+        }
+        let were_paused = !last.is_some_and(ErasureCheck::is_valid);
+        *last = Some(same.filter(|last| last.began > check.began).unwrap_or(check));
+        if were_paused {
+            self.feeds.read().values().for_each(|feed| feed.wake_listeners());
+        }
+    }
+}

@@ -1,0 +1,115 @@
+//! A search for stored events: a filter, bare values, or both.
+
+use crate::document::Document;
+use crate::error::FilterErrors;
+use crate::filter::Filter;
+use crate::short::{Search, Term};
+use std::str::FromStr;
+
+/// What a user searches for, such as `cus_123 type=invoice.paid`. All parts must match.
+///
+/// A bare value matches one of the event's ids, or a value that [`Document::each_bare_value`] visits. It must have the
+/// same text: case matters, and `1.5` is not `1.50`. A [`Filter`] rejects bare values, because there they are typos.
+#[derive(Debug, Clone, Default)]
+pub struct EventSearch {
+    values: Vec<String>,
+    conditions: Vec<Term>,
+    filter: Option<Filter>,
+}
+
+/// An event as a search sees it.
+#[derive(Clone, Copy)]
+pub struct Searched<'a> {
+    /// The event's own id and the provider's.
+    pub ids: &'a [&'a str],
+    /// The caller must have masked the credentials in its headers and query.
+    pub document: &'a Document,
+    /// Whether a field of the body holds a credential, by its name.
+    pub is_credential: &'a dyn Fn(&str) -> bool,
+}
+
+impl std::fmt::Debug for Searched<'_> {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Searched").field("ids", &self.ids).finish_non_exhaustive()
+    }
+}
+
+impl EventSearch {
+    /// Reads the short form, with or without bare values, or a filter as JSON. An empty text matches every event.
+    ///
+    /// # Errors
+    /// As [`Filter::read`].
+    pub fn parse(text: &str) -> Result<Self, FilterErrors> {
+        if text.trim_start().starts_with('{') {
+            return Ok(Self { filter: Some(Filter::parse(text)?), ..Self::default() });
+        }
+        let terms = Search::parse(text).map_err(|error| FilterErrors::single("search", error.to_string()))?;
+        let mut search = Self::default();
+        for term in terms.0 {
+            match term {
+                Term::Word(value) => search.values.push(value),
+                Term::Field { .. } => search.conditions.push(term),
+            }
+        }
+        if !search.conditions.is_empty() {
+            search.filter = Some(Filter::parse(&Search(search.conditions.clone()).to_json()?)?);
+        }
+        Ok(search)
+    }
+
+    /// The bare values, without their quotes.
+    pub fn values(&self) -> &[String] {
+        &self.values
+    }
+
+    /// The conditions on fields. Empty for a filter in JSON.
+    pub fn conditions(&self) -> &[Term] {
+        &self.conditions
+    }
+
+    /// Everything except the bare values.
+    pub fn filter(&self) -> Option<&Filter> {
+        self.filter.as_ref()
+    }
+
+    /// Whether every event matches.
+    pub fn is_empty(&self) -> bool {
+        self.values.is_empty() && self.filter.is_none()
+    }
+
+    /// Whether [`Self::matches`] may look at the body.
+    pub fn needs_body(&self) -> bool {
+        !self.values.is_empty() || self.filter.as_ref().is_some_and(Filter::needs_body)
+    }
+
+    /// Whether the event has all bare values and matches the filter.
+    pub fn matches(&self, event: &Searched<'_>) -> bool {
+        self.filter.as_ref().is_none_or(|filter| filter.matches(event.document)) && self.has_values(event)
+    }
+
+    fn has_values(&self, event: &Searched<'_>) -> bool {
+        let mut missing: Vec<&str> = self.values.iter().map(String::as_str).collect();
+        missing.retain(|value| !event.ids.contains(value));
+        if !missing.is_empty() {
+            event.document.each_bare_value(event.is_credential, &mut |found| {
+                missing.retain(|value| *value != found);
+                !missing.is_empty()
+            });
+        }
+        missing.is_empty()
+    }
+}
+
+impl From<Filter> for EventSearch {
+    fn from(filter: Filter) -> Self {
+        Self { filter: Some(filter), ..Self::default() }
+    }
+}
+
+impl FromStr for EventSearch {
+    type Err = FilterErrors;
+
+    fn from_str(text: &str) -> Result<Self, FilterErrors> {
+        Self::parse(text)
+    }
+}

@@ -1,0 +1,174 @@
+//! What an event is about, in a few words: the `summary` of a preset in `presets.json`.
+
+use serde::Deserialize;
+use serde_json::Value;
+use std::collections::BTreeMap;
+
+/// Characters shown of one value. Enough for most ids and titles.
+const MAX_CHARACTERS: usize = 80;
+
+/// The currencies of ISO 4217 that do not have two decimals.
+const NO_DECIMALS: [&str; 17] = [
+    "BIF", "CLP", "DJF", "GNF", "ISK", "JPY", "KMF", "KRW", "PYG", "RWF", "UGX", "UYI", "VND", "VUV", "XAF",
+    "XOF", "XPF",
+];
+const THREE_DECIMALS: [&str; 7] = ["BHD", "IQD", "JOD", "KWD", "LYD", "OMR", "TND"];
+
+/// The fields that describe a provider's events, as JSON pointers. None may hold a credential.
+#[derive(Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct SummaryFields {
+    /// Completes the event type, as `opened` completes `pull_request`.
+    action: Option<String>,
+    /// Each fact is a list of alternatives. The first one whose fields all have a value counts.
+    facts: Vec<Vec<Fact>>,
+    /// The currencies for which the provider differs from ISO 4217, each with its number of decimals.
+    #[serde(default)]
+    decimals: BTreeMap<String, u8>,
+}
+
+#[derive(Debug, Deserialize)]
+#[serde(untagged)]
+enum Fact {
+    /// Text with pointers in braces: `{/repository/full_name} #{/issue/number}`.
+    Text(String),
+    /// A whole number in the currency's smallest unit, and the currency's code.
+    Money { amount: String, currency: String },
+}
+
+/// What one event is about. The texts come from its body, so they are untrusted.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Summary {
+    /// Such as `opened`.
+    pub action: Option<String>,
+    /// Such as `cus_123` and `25.99 EUR`.
+    pub facts: Vec<String>,
+}
+
+impl SummaryFields {
+    /// Summarizes a body. Leaves out what the body does not have.
+    pub fn read(&self, body: &Value) -> Summary {
+        let first = |alternatives: &Vec<Fact>| alternatives.iter().find_map(|fact| self.fact(fact, body));
+        Summary {
+            action: self.action.as_ref().and_then(|pointer| text_at(body, pointer)),
+            facts: self.facts.iter().filter_map(first).collect(),
+        }
+    }
+
+    fn fact(&self, fact: &Fact, body: &Value) -> Option<String> {
+        match fact {
+            Fact::Text(template) => fill(template, body),
+            Fact::Money { amount, currency } => {
+                let currency = text_at(body, currency)?.to_ascii_uppercase();
+                let amount = decimal(text_at(body, amount)?.parse().ok()?, self.decimals_of(&currency));
+                Some(format!("{amount} {currency}"))
+            }
+        }
+    }
+
+    fn decimals_of(&self, currency: &str) -> u8 {
+        match self.decimals.get(currency) {
+            Some(decimals) => *decimals,
+            None if NO_DECIMALS.contains(&currency) => 0,
+            None if THREE_DECIMALS.contains(&currency) => 3,
+            None => 2,
+        }
+    }
+}
+
+fn fill(template: &str, body: &Value) -> Option<String> {
+    let mut pieces = template.split('{');
+    let mut text = pieces.next()?.to_owned();
+    for piece in pieces {
+        let (pointer, after) = piece.split_once('}')?;
+        text.push_str(&text_at(body, pointer)?);
+        text.push_str(after);
+    }
+    Some(text)
+}
+
+/// A number or a text that is not empty, shortened.
+fn text_at(body: &Value, pointer: &str) -> Option<String> {
+    match body.pointer(pointer)? {
+        Value::Number(number) => Some(number.to_string()),
+        Value::String(text) if !text.is_empty() => Some(match text.char_indices().nth(MAX_CHARACTERS) {
+            Some((end, _)) => format!("{}…", &text[..end]),
+            None => text.clone(),
+        }),
+        _ => None,
+    }
+}
+
+/// `2599` with two decimals is `25.99`.
+fn decimal(amount: i64, decimals: u8) -> String {
+    let decimals = usize::from(decimals);
+    let digits = format!("{:0width$}", amount.unsigned_abs(), width = decimals + 1);
+    let (whole, fraction) = digits.split_at(digits.len() - decimals);
+    let sign = if amount < 0 { "-" } else { "" };
+    let point = if decimals > 0 { "." } else { "" };
+    format!("{sign}{whole}{point}{fraction}")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::mask::credentials::is_sensitive_field;
+    use crate::{credentials, preset, presets};
+    use serde_json::json;
+
+    fn read(name: &str, body: &Value) -> Summary {
+        preset(name).and_then(|preset| preset.summary).expect("a summary").read(body)
+    }
+
+    #[test]
+    fn first_complete_alternative_counts() {
+        let mut body = json!({"action": "opened", "repository": {"full_name": "acme/shop"}});
+        assert_eq!(read("github", &body).facts, ["acme/shop"]);
+        body["pull_request"] = json!({"number": 12});
+        let summary = read("github", &body);
+        assert_eq!(summary, Summary { action: Some("opened".into()), facts: vec!["acme/shop #12".into()] });
+        assert_eq!(read("github", &json!([{"action": {}}])), Summary::default());
+    }
+
+    #[test]
+    fn amounts_have_the_decimals_of_their_currency() {
+        for (amount, currency, shown) in [
+            (2599, "eur", "25.99 EUR"),
+            (5, "usd", "0.05 USD"),
+            (-50, "usd", "-0.50 USD"),
+            (2599, "jpy", "2599 JPY"),
+            (2590, "kwd", "2.590 KWD"),
+            (500, "isk", "5.00 ISK"),
+            (i64::MIN, "krw", "-9223372036854775808 KRW"),
+        ] {
+            let object = json!({"customer": "cus_123", "amount_paid": amount, "currency": currency});
+            assert_eq!(read("stripe", &json!({"data": {"object": object}})).facts, ["cus_123", shown]);
+        }
+    }
+
+    #[test]
+    fn long_values_are_shortened() {
+        let summary = read("github", &json!({"action": "é".repeat(500)}));
+        assert_eq!(summary.action, Some("é".repeat(MAX_CHARACTERS) + "…"));
+    }
+
+    fn pointers(fact: &Fact) -> Vec<&str> {
+        match fact {
+            Fact::Text(template) => template.split(['{', '}']).skip(1).step_by(2).collect(),
+            Fact::Money { amount, currency } => vec![amount, currency],
+        }
+    }
+
+    #[test]
+    fn no_preset_shows_a_credential() {
+        for preset in presets() {
+            let Some(fields) = preset.summary else { continue };
+            let hidden = credentials(&json!(preset.name));
+            for pointer in fields.facts.iter().flatten().flat_map(pointers).chain(fields.action.as_deref()) {
+                let name = pointer.rsplit('/').next();
+                let is_own = hidden.iter().any(|place| place.rsplit(['/', ':']).next() == name);
+                assert!(pointer.starts_with('/') && !is_sensitive_field(pointer) && !is_own, "{pointer}");
+            }
+        }
+    }
+}

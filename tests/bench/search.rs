@@ -1,0 +1,123 @@
+//! `search`: looks for a rare value among 200,000 events of 10 KB. The baseline finds the same event with a condition
+//! that cannot use the index. The index should be twenty times as fast, and take at most a quarter of the space of the
+//! uncompressed bodies. The benchmark also prints how fast the inspector indexes these events.
+
+use crate::options::Options;
+use crate::relay::{ADMIN, Relay, stop};
+use crate::report::{Report, counted};
+use hooks_testkit::http::get;
+use hooks_testkit::process::Service;
+use hooks_testkit::until;
+use serde_json::{Map, Value, json};
+use sha2::{Digest, Sha256};
+use std::net::SocketAddr;
+use std::slice;
+use std::time::{Duration, Instant};
+
+const EVENTS: usize = 200_000;
+/// Events stored by one statement.
+const BATCH: usize = 500;
+/// Objects per body. With 22 values in each, a body has 10 KB and about as many values as one of GitHub.
+const OBJECTS: usize = 11;
+/// The number of accounts that the events refer to.
+const ACCOUNTS: usize = 5_000;
+
+/// Stores the bodies $2 as the events of `s0` after sequence $1. They all have the time of the source's head.
+const STORE: &str = "with head as (
+        update source_heads set last_sequence = $1::bigint + cardinality($2::bytea[]) where source = 's0'
+        returning last_received_at)
+    insert into events (source, sequence, received_at, event_id, dedupe_key, method, target, headers, exact, body, body_sha256)
+    select 's0', $1 + n, last_received_at, 'evt_' || lpad(($1 + n)::text, 26, '0'), sha256(int8send($1 + n)), 'POST',
+        '/ingest/s0', convert_to('Content-Type:application/json' || E'\\n', 'UTF8'), true, body, sha256(body)
+    from head, unnest($2) with ordinality as given (body, n)";
+
+pub async fn run(options: &Options) {
+    let events = options.events.unwrap_or(EVENTS);
+    let relay = Relay::new().await;
+    let body_bytes = store(&relay, events).await;
+    let mut report = Report::new(options);
+    let name = format!("{} of {:.1} KB", counted(events, "event"), body_bytes / events as f64 / 1e3);
+
+    let inspector = relay.start("hooks-inspector").await;
+    for (unit, value) in index(&relay, &inspector, events).await {
+        report.add(&format!("index {name}"), &unit, "inspector", value);
+    }
+    let size = relay.database.query_one("select pg_total_relation_size('search_terms')", &[]).await;
+    report.add("size", "MB", "index", size.get::<_, i64>(0) as f64 / 1e6);
+    report.add("size", "MB", "uncompressed bodies", body_bytes / 1e6);
+
+    let (address, email) = (inspector.address().await, email(events / 2));
+    let sides = [("scan".to_owned(), format!("body.email%5E={email}")), ("index".to_owned(), email)];
+    let measure = async |search: &String| {
+        let began = Instant::now();
+        assert_eq!(count(address, search).await, 1, "{search}");
+        vec![("ms".to_owned(), began.elapsed().as_secs_f64() * 1e3)]
+    };
+    report.compare("find a rare value", &sides, measure).await;
+    stop(&inspector).await;
+    report.finish();
+}
+
+fn email(number: usize) -> String {
+    format!("customer-{number}@example.com")
+}
+
+/// Of the values, 40% are different in every event, 30% belong to an account, and the rest are frequent.
+fn body(number: usize) -> Vec<u8> {
+    let object = |object: usize| {
+        let account = (number * 31 + object) % ACCOUNTS;
+        let field = |field: usize| {
+            let unique = || hex::encode(&Sha256::digest(format!("{number} {object} {field}"))[..12]);
+            match field % 10 {
+                0..=2 => (format!("node_id_{field}"), json!(unique())),
+                3 => (format!("number_{field}"), json!(number * 1_000 + object * 30 + field)),
+                4..=6 => (
+                    format!("link_{field}"),
+                    json!(format!("https://api.example.com/accounts/{account}/relations/{field}")),
+                ),
+                7 => (format!("is_enabled_{field}"), json!(number.is_multiple_of(field))),
+                _ => (format!("current_state_{field}"), json!(["open", "closed", "merged"][account % 3])),
+            }
+        };
+        (format!("object_{object}"), Value::Object((0..22).map(field).collect()))
+    };
+    let mut members: Map<String, Value> = (0..OBJECTS).map(object).collect();
+    members.insert("email".into(), email(number).into());
+    Value::Object(members).to_string().into_bytes()
+}
+
+/// Returns the size of all bodies, in bytes.
+async fn store(relay: &Relay, events: usize) -> f64 {
+    // Creates the source and its day.
+    relay.store("s0", 0, b"").await;
+    let mut bytes = 0;
+    for first in (0..events).step_by(BATCH) {
+        let bodies: Vec<Vec<u8>> = (first..events.min(first + BATCH)).map(body).collect();
+        bytes += bodies.iter().map(Vec::len).sum::<usize>();
+        relay.client.execute(STORE, &[&(first as i64), &bodies]).await.expect("stored events");
+    }
+    relay.client.batch_execute("vacuum analyze events").await.expect("vacuum");
+    bytes as f64
+}
+
+/// Waits until all events are indexed. Returns the rate, including the indexer's pauses, and the cost per event.
+async fn index(relay: &Relay, inspector: &Service, events: usize) -> Vec<(String, f64)> {
+    let meter = relay.meter(&[("inspector", slice::from_ref(inspector))]).await;
+    let sql = "select exists (select from search_terms where source = 's0' and slice in (-1, 0) and last_sequence = $1)";
+    let limit = Duration::from_secs(60) + Duration::from_millis(50) * events as u32;
+    let is_indexed = async || relay.database.query_one(sql, &[&(events as i64)]).await.get::<_, bool>(0);
+    until(limit, "the search index", is_indexed).await;
+    meter.end(events as f64).await
+}
+
+/// The number of events on all pages of a search.
+async fn count(address: SocketAddr, search: &str) -> usize {
+    let (host, bearer) = (address.to_string(), format!("Bearer {ADMIN}"));
+    let (mut found, mut next) = (0, Some(format!("/api/events?source=s0&q={search}")));
+    while let Some(path) = next {
+        let page = get(address, &path, &[("Host", &host), ("Authorization", &bearer)]).await.json();
+        found += page["items"].as_array().unwrap_or_else(|| panic!("{page}")).len();
+        next = page["next"].as_str().map(str::to_owned);
+    }
+    found
+}

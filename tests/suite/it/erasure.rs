@@ -1,0 +1,183 @@
+//! Erasing events with `hooksctl` and the API, while all services run.
+
+use crate::erasure_scenario::{ADDRESS, OTHERS, SOURCES, Scenario, has_address};
+use crate::full_relay::FullRelay;
+use crate::relay::{ADMIN, TIMEOUT};
+use hooks_testkit::until;
+use serde_json::{Value, json};
+
+/// The tables in which a row has the address.
+async fn tables_with_address(relay: &FullRelay) -> Vec<String> {
+    let tables = "select relname::text from pg_class
+        where relnamespace = 'hooks_relay'::regnamespace and relkind in ('r', 'p') and not relispartition order by 1";
+    let mut found = Vec::new();
+    for table in relay.db.query(tables, &[]).await {
+        let table: String = table.get(0);
+        let rows = relay.db.query(&format!("select (t.*)::text from hooks_relay.{table} t"), &[]).await;
+        if rows.iter().any(|row| has_address(row.get(0))) {
+            found.push(table);
+        }
+    }
+    found
+}
+
+/// The pages and responses of the API that show the address.
+async fn pages_with_address(relay: &FullRelay) -> Vec<String> {
+    let lists =
+        ["/", "/events", "/deliveries", "/push", "/audit", "/api/events", "/api/deliveries", "/api/audit"];
+    let mut paths = lists.map(str::to_owned).to_vec();
+    for row in relay.db.query("select source || '/' || sequence from events", &[]).await {
+        let event: &str = row.get(0);
+        paths.extend(["", "/body", "/compare"].map(|part| format!("/events/{event}{part}")));
+        paths.push(format!("/api/events/{event}"));
+    }
+    for row in relay.db.query("select id, subscription_id from deliveries", &[]).await {
+        let (id, subscription): (&str, &str) = (row.get(0), row.get(1));
+        paths.extend([
+            format!("/deliveries/{id}"),
+            format!("/api/deliveries/{id}"),
+            format!("/push/{subscription}"),
+        ]);
+    }
+    let mut found = Vec::new();
+    for path in paths {
+        let response = relay.get(ADMIN, &path).await;
+        assert!(response.status < 500, "{path}: {}", response.text());
+        if has_address(&String::from_utf8_lossy(&response.body)) {
+            found.push(path);
+        }
+    }
+    found
+}
+
+/// The events that a new listener of `shop` gets, up to the event `last`.
+async fn streamed(relay: &FullRelay, last: i64) -> Vec<i64> {
+    let (mut stream, mut sequences) = (relay.listen(ADMIN, "shop?since=0").await, Vec::new());
+    while sequences.last() != Some(&last) {
+        sequences.push(stream.next_message(TIMEOUT).await.sequence());
+    }
+    sequences
+}
+
+async fn erased(relay: &FullRelay) -> String {
+    let sql = "select coalesce(string_agg(source || '/' || sequence, ' ' order by source, sequence), '')
+        from events where erased_at is not null";
+    relay.db.query_one(sql, &[]).await.get(0)
+}
+
+#[tokio::test]
+async fn erased_address_is_in_no_page_stream_push_table_or_log() {
+    let mut scenario = Scenario::start().await;
+    assert_eq!(tables_with_address(&scenario.relay).await, ["attempts", "events"]);
+    let pages = pages_with_address(&scenario.relay).await;
+    assert!(pages.iter().any(|path| path == "/events/shop/1"), "{pages:?}");
+    assert!(pages.iter().any(|path| path.starts_with("/deliveries/")), "{pages:?}");
+    assert_eq!(streamed(&scenario.relay, 8).await, [1, 2, 3, 4, 5, 6, 7, 8]);
+    scenario.relay.receiver.clear();
+
+    let said = scenario.erase().await.stderr;
+    let relay = &scenario.relay;
+    assert!(said.contains("in 7 events of 9. 1 body could not be read") && said.contains("shop/8"), "{said}");
+    assert!(said.contains("erased 7 events and cancelled 2 deliveries"), "{said}");
+    assert_eq!(erased(relay).await, "crm/1 shop/1 shop/2 shop/3 shop/4 shop/5 shop/6");
+    let remains = "select count(*) from events
+        where erased_at is not null and (body || body_sha256 || headers || target <> '' or remote_addr is not null)";
+    relay.wait_for(remains, "0").await;
+
+    // The ordered subscription went on with the other events, and nothing else was sent.
+    let pushed: Vec<_> = relay.receiver.requests().into_iter().map(|request| request.body).collect();
+    assert_eq!(pushed, [&br#"{"to": "babbage@example.com"}"#[..], b"\x89PNG\xff"]);
+    relay.wait_for("select count(*) from deliveries where completed_at is null", "0").await;
+    until(TIMEOUT, "streams to pass over the erased events", async || {
+        let sequences = streamed(relay, 8).await;
+        if sequences == OTHERS { Ok(()) } else { Err(sequences) }
+    })
+    .await;
+    let replay = json!({"listeners": true, "push": "all"});
+    assert_eq!(relay.call(ADMIN, "POST", "/api/events/shop/1/replay", replay).await.status, 410);
+    let next = relay.store("shop", &[], b"next").await;
+    assert_eq!(scenario.listener.next_message(TIMEOUT).await.sequence(), next);
+
+    assert_eq!(pages_with_address(relay).await, [""; 0]);
+    assert_eq!(tables_with_address(relay).await, [""; 0]);
+    let audit = "select string_agg(actor || ' ' || affected, ', ') from audit where action = 'event.erase'";
+    relay.wait_for(audit, "token test 7").await;
+    relay.ctl_on_database(&["verify"]).await.expect_success();
+    relay.stop().await;
+    for service in [&relay.ingest, &relay.subscribe, &relay.inspector, &relay.worker] {
+        assert!(!has_address(&service.logs()), "{}", service.logs());
+    }
+}
+
+#[tokio::test]
+async fn only_a_confirming_administrator_erases_and_only_the_selected_events() {
+    let relay = FullRelay::start(SOURCES).await;
+    for (source, customer, order) in
+        [("shop", 1, 1), ("shop", 2, 2), ("shop", 1, 3), ("crm", 1, 4), ("crm", 3, 5)]
+    {
+        let body = json!({"customer": customer, "order": order});
+        relay.store(source, &[("Content-Type", "application/json")], body.to_string().as_bytes()).await;
+    }
+    let (_, member) = relay.user("grace", "member", &["shop"]).await;
+    let first = json!({"events": [{"source": "shop", "sequence": 1}]});
+    for path in ["/api/erasures/plan", "/api/erasures"] {
+        assert_eq!(relay.call(&member, "POST", path, first.clone()).await.status, 403);
+    }
+    for query in [
+        json!({}),
+        json!({"q": " "}),
+        json!({"containing": "a"}),
+        json!({"containing": ADDRESS, "q": "type=a"}),
+        json!({"containing": ADDRESS, "sources": ["shpo"]}),
+    ] {
+        assert_eq!(
+            relay.call(ADMIN, "POST", "/api/erasures/plan", query.clone()).await.status,
+            400,
+            "{query}"
+        );
+    }
+    let by_filter = ["events", "erase", "--where", "body.customer=1", "--source", "shop"];
+    let unconfirmed = relay.ctl_with(&by_filter, &[]).await;
+    assert!(unconfirmed.stdout.contains("shop/3") && unconfirmed.stderr.contains("--yes"), "{unconfirmed:?}");
+    relay.ctl(&[&by_filter[..], &["--dry-run"]].concat()).await;
+    assert!(relay.get(ADMIN, "/events/crm/2").await.text().contains("/events/crm/2/erase"));
+    assert!(!relay.get(&member, "/events/shop/1").await.text().contains("/events/shop/1/erase"));
+    assert!(relay.get(ADMIN, "/events/crm/2/erase").await.text().contains("You cannot undo this"));
+    assert_eq!(erased(&relay).await, "");
+
+    relay.ctl(&[&by_filter[..], &["--yes"]].concat()).await;
+    assert_eq!(erased(&relay).await, "shop/1 shop/3");
+    let said = relay.ctl(&["events", "erase", "shop/1", "shop/2", "--yes"]).await.stderr;
+    assert!(
+        said.contains("shop/1 is not stored, or is erased already") && said.contains("erased 1 event "),
+        "{said}"
+    );
+    assert_eq!(relay.call(ADMIN, "POST", "/events/crm/2/erase", Value::Null).await.status, 303);
+    assert_eq!(erased(&relay).await, "crm/2 shop/1 shop/2 shop/3");
+    assert_eq!(relay.call(ADMIN, "POST", "/api/erasures", first).await.json()["erased"], 0);
+}
+
+#[tokio::test]
+async fn scan_continues_across_requests_days_and_sources() {
+    let relay = FullRelay::start(SOURCES).await;
+    // 1,500 events of each source, on two days. Two of three contain the address.
+    let fill = "with heads as (
+            insert into source_heads (source, last_sequence) values ('gone', 1500), ('old', 1500)),
+        days as (
+            insert into event_days (source, day, first_sequence, last_sequence)
+            select source, (now() at time zone 'UTC')::date + d.ahead, d.first, d.last
+            from unnest(array['gone', 'old']) source, (values (0, 1, 700), (1, 701, null)) d (ahead, first, last))
+        insert into events (source, sequence, received_at, event_id, dedupe_key, method, target, headers, exact, body,
+            body_sha256)
+        select source, n, now() + (n > 700)::int * interval '24 hours', source || n, '', 'POST', '/', '', true, body,
+            sha256(body)
+        from unnest(array['gone', 'old']) source, generate_series(1, 1500) n,
+            convert_to(case when n % 3 = 0 then 'other' else $1 end, 'UTF8') body";
+    relay.db.execute(fill, &[&ADDRESS]).await;
+    let part = relay.call(ADMIN, "POST", "/api/erasures/plan", json!({"containing": ADDRESS})).await.json();
+    assert!(part["next"].is_string(), "one request has read {} events", part["scanned"]);
+
+    let said = relay.ctl(&["events", "erase", "--containing", ADDRESS, "--yes"]).await.stderr;
+    assert!(said.contains("in 2000 events of 3000") && said.contains("erased 2000 events"), "{said}");
+    relay.wait_for("select count(*) from events where (erased_at is null) <> (sequence % 3 = 0)", "0").await;
+}
