@@ -87,15 +87,15 @@ revoke execute on function hooks_relay.lock_subscriptions_of from public;
 -- per event. Returns how many events it erased, without those that are missing or were erased before, and how many
 -- deliveries it cancelled.
 --
--- Locks `erasure_revision`, cursors, deliveries, the events, and `system_notices`, in that order.
+-- Locks `erasure_revision`, cursors, deliveries and the events, in that order.
 create function hooks_relay.erase_events(source_names text[], sequences bigint[], out events bigint, out cancelled bigint)
     language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
 declare
     sources text[] := array(select distinct unnest(source_names));
     subscription_ids text[];
     delivery_ids text[];
-    -- The subscriptions that had an error with one of the events.
-    with_errors text[];
+    -- The subscriptions whose deliveries it cancels.
+    relieved text[];
     part record;
     changed bigint;
 begin
@@ -118,12 +118,9 @@ begin
                 where subscription_id = s.id collate "C" and source = g.source and sequence = any(g.numbers)
                 offset 0) hit))
         order by d.id for no key update);
-    select count(*) filter (where d.state in ('pending', 'processing', 'failed')),
-        array_agg(distinct d.subscription_id) filter (where d.unsent_reason is not null or d.unsent > 0 or d.replayed
-            or exists (select from hooks_relay.attempts a where a.delivery_id = d.id and a.error is not null))
-    into cancelled, with_errors
+    select count(*), array_agg(distinct d.subscription_id) into cancelled, relieved
     from hooks_relay.deliveries d
-    where d.id = any(delivery_ids);
+    where d.id = any(delivery_ids) and d.state in ('pending', 'processing', 'failed');
     -- A request in flight loses its claim, so its attempt is recorded as late. Failed deliveries are cancelled too,
     -- because nobody can retry them.
     update hooks_relay.deliveries d
@@ -136,7 +133,8 @@ begin
 
     events := 0;
     for part in
-        select g.source, d.day::timestamp at time zone 'UTC' as starts_at, array_agg(g.sequence) as numbers
+        select g.source, d.day, to_regclass('hooks_relay.events_' || to_char(d.day, 'YYYYMMDD')) as partition,
+            array_agg(g.sequence) as numbers
         from unnest(source_names, sequences) as g (source, sequence)
         cross join lateral (
             select day from hooks_relay.event_days
@@ -144,22 +142,28 @@ begin
             order by first_sequence desc limit 1) d
         group by g.source, d.day
     loop
-        -- Planned with the day's bounds as values, so that one partition is locked (ADR 4).
-        execute $erase$with cleared as (update hooks_relay.events
-            set erased_at = clock_timestamp(), body = '', body_sha256 = '', headers = '', target = '',
-                remote_addr = null, verified_scheme = null
-            where source = $1 and sequence = any($2) and received_at >= $3 and received_at < $4 and erased_at is null
-            returning source, sequence)
+        continue when part.partition is null;
+        -- Names the partition, so that only this one is locked (ADR 4), and so that a detached one is erased too.
+        execute format($erase$
+            with cleared as (
+                update %s
+                set erased_at = clock_timestamp(), body = '', body_sha256 = '', headers = '', target = '',
+                    remote_addr = null, verified_scheme = null
+                where source = $1 and sequence = any($2) and erased_at is null
+                returning source, sequence)
             insert into hooks_relay.erased_events (source, sequence, day)
-            select source, sequence, ($3 at time zone 'UTC')::date from cleared$erase$
-        using part.source, part.numbers, part.starts_at, part.starts_at + interval '24 hours';
+            select source, sequence, $3 from cleared$erase$, part.partition)
+        using part.source, part.numbers, part.day;
         get diagnostics changed = row_count;
         events := events + changed;
     end loop;
 
-    update hooks_relay.subscription_cursors set last_error = null where subscription_id = any(with_errors);
-    update hooks_relay.system_notices set details = details - 'error'
-    where subscription_id = any(with_errors) and details ? 'error';
+    -- As when an operator cancels: without open deliveries, a subscription is no longer failing.
+    update hooks_relay.subscription_cursors c set failing_since = null
+    where c.subscription_id = any(relieved) and c.failing_since is not null and (
+        select d.id from hooks_relay.deliveries d
+        where d.subscription_id = c.subscription_id and d.state in ('pending', 'processing')
+        order by coalesce(d.claim_expires_at, d.next_attempt_at) limit 1) is null;
     delete from hooks_relay.replay_requests r using unnest(source_names, sequences) as g (source, sequence)
     where r.source = g.source and r.sequence = g.sequence;
     -- An ordered subscription can go on with its next event.

@@ -73,6 +73,9 @@ impl From<NoRequest> for Halt {
         match reason {
             NoRequest::Cancelled => Self::Cancelled,
             NoRequest::NoTurn => Self::GiveBack,
+            NoRequest::Failed(_) => {
+                Self::Ended(Ended { is_script_error: true, ..Ended::unsendable(reason.to_string()) })
+            }
             NoRequest::Unsendable(error) => Self::Ended(Ended::unsendable(error)),
         }
     }
@@ -87,6 +90,7 @@ pub struct Ended {
     pub status: Option<u16>,
     pub error: Option<String>,
     pub error_kind: Option<ErrorKind>,
+    is_script_error: bool,
     retry_after: Option<Duration>,
     /// The beginning of the body.
     pub response: Vec<u8>,
@@ -104,6 +108,7 @@ impl Ended {
             status: None,
             error,
             error_kind: None,
+            is_script_error: false,
             retry_after: None,
             response: Vec::new(),
             signature: None,
@@ -184,6 +189,7 @@ pub async fn deliver(context: &Context, mut job: Job) -> Report {
         claim: job.claim,
         definition: job.definition,
         was_healthy: job.was_healthy,
+        is_script_error: ended.is_script_error,
         sample: job.ticket.filter(|_| ended.sent).zip(Some(sample)),
         slot: job.slot,
     }))
@@ -328,6 +334,7 @@ fn responded(context: &Context, response: &Response, body: Vec<u8>) -> Ended {
             .and_then(|value| backoff::retry_after(value, context.dependencies.clock.now())),
         response: body,
         error_kind: None,
+        is_script_error: false,
         took: response.took,
         signature: None,
     }

@@ -44,11 +44,16 @@ impl FollowUp {
         if row.outcome == Outcome::Succeeded && finished.was_healthy {
             return None;
         }
+        // An erasure reaches neither logs nor alerts, so only the delivery stores a script's message (L19).
+        let error = match finished.is_script_error {
+            true => Some(format!("the script failed on delivery {}", claim.id)),
+            false => row.error.clone(),
+        };
         let failed = match row.verdict {
             Verdict::Failed(reason) => Some(json!({
                 "delivery_id": claim.id, "source": claim.source, "sequence": claim.sequence, "reason": reason,
                 "attempts": claim.attempts + i32::from(row.sent), "outcome": row.outcome, "status": row.status,
-                "error": row.error, "url": origin(&finished.definition.settings.url),
+                "error": error, "url": origin(&finished.definition.settings.url),
             })),
             _ => None,
         };
@@ -62,7 +67,7 @@ impl FollowUp {
             subscription: claim.subscription.clone(),
             source: claim.source.clone(),
             outcome: (!is_caused_by_event).then_some(row.outcome),
-            last: LastFailure { status: row.status, error: row.error.clone() },
+            last: LastFailure { status: row.status, error },
             failed,
         })
     }

@@ -64,6 +64,8 @@ pub struct Finished {
     pub claim: Claimed,
     pub definition: Arc<Definition>,
     pub was_healthy: bool,
+    /// Whether the row's error comes from the script, and so can quote the event.
+    pub is_script_error: bool,
     /// For the window. None without a request.
     pub sample: Option<(Ticket, Sample)>,
     pub slot: Slot,

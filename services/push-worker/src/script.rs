@@ -27,6 +27,9 @@ pub enum NoRequest {
     Cancelled,
     #[error("other scripts are running; try again")]
     NoTurn,
+    /// The message can quote the event.
+    #[error("the script failed: {0}")]
+    Failed(String),
     #[error("{0}")]
     Unsendable(String),
 }
@@ -97,7 +100,7 @@ fn output(
         Ok(Outcome::Cancel) => Err(NoRequest::Cancelled),
         Err(hooks_transform::Error::Script(error)) => {
             context.metrics.script_failures.inc();
-            Err(unsendable(format!("the script failed: {}", without_url(error.to_string(), url))))
+            Err(NoRequest::Failed(without_url(error.to_string(), url)))
         }
         Err(hooks_transform::Error::NoTurn) => return Err(NoRequest::NoTurn),
         Err(error @ hooks_transform::Error::Unavailable(_)) => return Err(unsendable(error)),

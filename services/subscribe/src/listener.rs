@@ -343,7 +343,7 @@ impl Listener {
     fn take_replay(&mut self) -> Option<Bytes> {
         while self.hub.may_send() {
             let (number, entry) = self.feed.replay_from(self.next_replay)?;
-            let is_selected = self.selects(&entry, true)?;
+            let is_selected = !entry.is_erased && self.selects(&entry, true)?;
             self.feed.metrics.replays_missed.inc_by(number - self.next_replay);
             self.next_replay = number + 1;
             if is_selected {

@@ -59,7 +59,7 @@ text_enum! {
         DeliveryNotRetryable = "delivery_not_retryable",
         /// 409: another account has this email address.
         EmailInUse = "email_in_use",
-        /// 409: the delivery's event is no longer in the log.
+        /// 409: an event that the request needs is no longer in the log.
         EventExpired = "event_expired",
         /// 409: the first request with this `Idempotency-Key` is still running.
         IdempotencyInProgress = "idempotency_in_progress",

@@ -3,7 +3,9 @@
 use crate::full_relay::FullRelay;
 use crate::outage::arrivals;
 use crate::relay::{ADMIN, TIMEOUT};
+use hooks_testkit::gate::Gate;
 use hooks_testkit::process::{Launch, Signal};
+use hooks_testkit::receiver::Script;
 
 /// A relay with four events, of which the second and the third are erased. Each body is its event's number.
 async fn start() -> FullRelay {
@@ -57,4 +59,19 @@ async fn forward_continues_after_erased_events_without_a_warning() {
         );
         assert_eq!(bodies(&relay, path, 1).await, "4");
     }
+}
+
+#[tokio::test]
+async fn forward_stops_retrying_an_event_when_it_is_erased() {
+    let (relay, gate) = (start().await, Gate::closed());
+    relay.receiver.respond_in_turn("/app", [Script::status(500).after(gate.clone()), Script::status(200)]);
+    let forward = Launch::binary("hooksctl")
+        .args(["forward", "door", "--since", "0", "--max-attempts", "0", "--to", &relay.receiver.url("/app")])
+        .envs([("HOOKS_TOKEN", ADMIN), ("HOOKS_SERVER", &relay.subscribe.url("").await)])
+        .start();
+    relay.receiver.wait_for(1, TIMEOUT).await;
+    relay.db.execute("select erase_events('{door}', '{1}')", &[]).await;
+    gate.open();
+    assert_eq!(bodies(&relay, "/app", 2).await, "1 4");
+    forward.wait_log("door/1 was erased and is left out", TIMEOUT).await;
 }

@@ -3,6 +3,8 @@
 use crate::erasure_scenario::{ADDRESS, OTHERS, SOURCES, Scenario, has_address};
 use crate::full_relay::FullRelay;
 use crate::relay::{ADMIN, TIMEOUT};
+use hooks_testkit::process::Signal;
+use hooks_testkit::receiver::Script;
 use hooks_testkit::until;
 use serde_json::{Value, json};
 
@@ -180,4 +182,24 @@ async fn scan_continues_across_requests_days_and_sources() {
     let said = relay.ctl(&["events", "erase", "--containing", ADDRESS, "--yes"]).await.stderr;
     assert!(said.contains("in 2000 events of 3000") && said.contains("erased 2000 events"), "{said}");
     relay.wait_for("select count(*) from events where (erased_at is null) <> (sequence % 3 = 0)", "0").await;
+}
+
+#[tokio::test]
+async fn detached_partition_that_will_return_does_not_escape() {
+    let relay = FullRelay::start(SOURCES).await;
+    relay.receiver.respond("/shop", Script::status(500));
+    relay.push_add("shop", "shop", &["--retry", r#"["1h"]"#]).await;
+    relay.store("shop", &[], ADDRESS.as_bytes()).await;
+    relay.wait_for("select count(*) from attempts", "1").await;
+    relay.worker.signal(Signal::Term);
+    relay.worker.wait_exit(TIMEOUT).await;
+    let partition: String =
+        relay.db.query_one("select tableoid::regclass::text from events", &[]).await.get(0);
+    relay.db.execute(&format!("alter table events detach partition {partition}"), &[]).await;
+
+    let planned = relay.ctl_with(&["events", "erase", "--containing", ADDRESS, "--yes"], &[]).await;
+    assert!(planned.stderr.contains("retry when maintenance has restored them"), "{planned:?}");
+    let named = json!({"events": [{"source": "shop", "sequence": 1}]});
+    assert_eq!(relay.call(ADMIN, "POST", "/api/erasures", named).await.json()["erased"], 1);
+    relay.wait_for(&format!("select sum(length(body)) from {partition}"), "0").await;
 }

@@ -110,7 +110,10 @@ async fn conversion_keeps_the_data() {
         "select tablename::text from pg_tables where schemaname = 'hooks_relay' and tablename !~ '^events_'";
     for row in db.query(tables, &[]).await {
         let table: &str = row.get(0);
-        assert_ne!(text(&db, &format!("select count(*) from hooks_relay.{table}")).await, "0", "{table}");
+        // The former build could not erase, and the inspector builds the index again in its new format.
+        let starts_empty = matches!(table, "erased_events" | "search_terms");
+        let count = text(&db, &format!("select count(*) from hooks_relay.{table}")).await;
+        assert_eq!(count == "0", starts_empty, "{table}");
     }
     for (query, expected) in [
         ("select name from public.users", "theirs"),

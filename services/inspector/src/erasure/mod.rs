@@ -41,6 +41,6 @@ fn audit_entry(events: &[EventKey], result: ErasureResult) -> Entry {
         _ => "events".to_owned(),
     };
     let sources: BTreeSet<&str> = events.iter().map(|event| event.source.as_str()).collect();
-    let details = json!({"sources": sources, "cancelled_deliveries": result.cancelled_deliveries});
+    let details = json!({"events": result.erased, "sources": sources, "cancelled_deliveries": result.cancelled_deliveries});
     Entry::new("event.erase", subject).affected(result.erased).details(details)
 }

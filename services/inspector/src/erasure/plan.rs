@@ -10,12 +10,18 @@ use crate::http::{RequestContext, paging};
 use crate::sources::store::sources::heads;
 use hooks_api::erasure::{ErasurePlan, ErasureQuery, PlannedEvent};
 use hooks_api::events::EventQuery;
-use hooks_api::{MAX_PAGE_SIZE, Timestamp};
+use hooks_api::{ErrorCode, MAX_PAGE_SIZE, Timestamp};
 use hooks_core::db::Connection;
 use std::collections::BTreeMap;
 
 pub async fn plan(context: &RequestContext, query: ErasureQuery) -> Result<ErasurePlan, Error> {
     let db = context.connection().await?;
+    if let Some(day) = store::returning_day(&db, query.from, query.until).await? {
+        let message = format!(
+            "the events of {day} have expired, but a replay needs them; retry when maintenance has restored them"
+        );
+        return Err(Error::conflict(ErrorCode::EventExpired, message));
+    }
     match (query.events.is_empty(), &query.q, &query.containing) {
         (false, None, None) => named(&db, &query).await,
         (true, Some(_), None) => matching(context, &db, query).await,

@@ -62,8 +62,8 @@ async fn live_stream_reports_an_erasure_without_the_former_path() {
     let mut stream = listen(&app, &ada, "/api/events/live?source=alpha").await;
     app.store("alpha", "1 second", &[Stored { body: b"{}", ..Stored::default() }]).await;
     let received = message(&mut stream, Duration::from_secs(20)).await.expect("the event");
-    assert!(received.contains("?n="), "{received}");
+    assert!(received.contains("&n="), "{received}");
     erase(&app, 2).await;
     let changed = message(&mut stream, Duration::from_secs(20)).await.expect("the change");
-    assert!(changed.contains("\"erased_at\":\"") && !changed.contains("?n="), "{changed}");
+    assert!(changed.contains("\"erased_at\":\"") && !changed.contains("&n="), "{changed}");
 }

@@ -2,6 +2,7 @@
 
 use crate::credentials::{delivered, oauth2, subscribe};
 use crate::rig::*;
+use crate::scripts::{start, with_script};
 use hooks_testkit::gate::Gate;
 use hooks_testkit::receiver::{Receiver, Script};
 use hooks_testkit::until;
@@ -91,4 +92,41 @@ async fn er4_claimed_event_is_not_sent_if_it_is_erased_while_the_request_waits()
     delivered(&rig, 1).await;
     worker.stop().await;
     assert_eq!(received(&receiver, "/"), [1]);
+}
+
+#[tokio::test]
+async fn er5_subscription_stops_failing_when_its_last_open_delivery_is_erased() {
+    let (rig, receiver) = (Rig::new().await, Receiver::start().await);
+    receiver.respond("/", Script::status(500));
+    subscribe(&rig, "one", &receiver.url("/"), json!({"retry": {"schedule": ["1h"]}})).await;
+    rig.events(2).await;
+    let _worker = rig.worker("").await;
+    let failing = "select count(failing_since) from subscription_cursors where consecutive_failures = 2";
+    until(TIMEOUT, failing, async || count(&rig, failing).await == 1).await;
+    for (sequence, expected) in [(1, 1), (2, 0)] {
+        erase(&rig, sequence).await;
+        assert_eq!(count(&rig, failing).await, expected);
+    }
+}
+
+#[tokio::test]
+async fn er6_script_message_is_stored_only_where_an_erasure_removes_it() {
+    let (rig, receiver) = (Rig::new().await, Receiver::start().await);
+    let mut new = with_script(&receiver, "one", "throw new Error(webhook.payload.to);");
+    new.settings.retry = Some(json!({"schedule": []}));
+    rig.subscribe_with(new).await;
+    rig.event(br#"{"to": "lovelace"}"#, &[("Content-Type", "application/json")]).await;
+    let (worker, _config) = start(&rig, "").await;
+    let alerts = "select count(*) from events where event_type = 'delivery.failed'";
+    until(TIMEOUT, alerts, async || count(&rig, alerts).await == 1).await;
+    let in_deliveries = "select count(*) from deliveries d where d::text ~ 'lovelace'";
+    assert_eq!(count(&rig, in_deliveries).await, 1);
+    let elsewhere = "select count(*) from (
+            select last_error from subscription_cursors
+            union all select convert_from(body, 'UTF8') from events where source = 'hooks.system') t (said)
+        where said ~ 'the script failed' and said !~ 'lovelace'";
+    assert_eq!(count(&rig, elsewhere).await, 2);
+    assert!(!worker.logs().contains("lovelace"), "{}", worker.logs());
+    erase(&rig, 1).await;
+    assert_eq!(count(&rig, in_deliveries).await, 0);
 }

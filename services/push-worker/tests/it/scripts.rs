@@ -21,7 +21,7 @@ fn handler(statements: &str) -> String {
     format!("function handler(webhook) {{\n{statements}\nreturn webhook; }}")
 }
 
-fn with_script(receiver: &Receiver, name: &str, statements: &str) -> NewSubscription {
+pub fn with_script(receiver: &Receiver, name: &str, statements: &str) -> NewSubscription {
     // Saving a subscription checks its script in a child.
     hooks_transform::use_executable(binary("hooks-push-worker"));
     let mut new = NewSubscription::new(name, SOURCE, &receiver.url(&format!("/{name}")));
@@ -29,7 +29,7 @@ fn with_script(receiver: &Receiver, name: &str, statements: &str) -> NewSubscrip
     new
 }
 
-async fn start(rig: &Rig, push: &str) -> (Service, ConfigFile) {
+pub async fn start(rig: &Rig, push: &str) -> (Service, ConfigFile) {
     let file = ConfigFile::write(&rig.yaml(push));
     let launch = Launch::service("hooks-push-worker").config(file.path()).env("HOOKS_SECRET_KEYS", KEYS);
     (launch.start_ready(TIMEOUT).await, file)

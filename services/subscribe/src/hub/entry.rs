@@ -40,6 +40,17 @@ impl Entry {
         Arc::new(Self::new(stored, frame::message(stored, Sending::Replay)))
     }
 
+    /// The same entry after its event was erased.
+    pub fn erased(&self) -> Arc<Self> {
+        Arc::new(Self {
+            delivery_id: self.delivery_id.clone(),
+            message: Bytes::new(),
+            is_erased: true,
+            verdicts: Verdicts::default(),
+            ..*self
+        })
+    }
+
     fn new(stored: &Stored, message: Bytes) -> Self {
         let event = &stored.event;
         Self {

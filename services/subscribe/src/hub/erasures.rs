@@ -1,5 +1,5 @@
-//! Keeps erased events from being sent from memory. The hub polls a value that every erasure changes, and then drops
-//! all events in memory. Listeners pause while that value cannot be read. No notification is involved.
+//! Keeps erased events from being sent from memory. The hub polls a value that every erasure changes, and then reads
+//! its events again. Listeners pause while that value cannot be read. No notification is involved.
 
 use super::Hub;
 use crate::store;

@@ -48,6 +48,16 @@ struct Replays {
     bytes: usize,
 }
 
+impl Replays {
+    /// The entries stay, because their positions are the numbers of the replays.
+    fn erase(&mut self, sequences: &[i64]) {
+        for entry in self.entries.iter_mut().filter(|entry| sequences.contains(&entry.sequence)) {
+            self.bytes -= entry.message.len();
+            *entry = entry.erased();
+        }
+    }
+}
+
 #[derive(Debug)]
 struct Usage {
     listeners: usize,
@@ -140,21 +150,23 @@ impl Feed {
 
     /// Drops all events in memory, because a failover or a restore may have lost them. The feeder loads the ring again.
     pub fn reset(&self, head: Head) {
-        self.drop_events();
+        self.drop_ring(|replays| {
+            *replays = Replays { first: replays.first + replays.entries.len() as u64, ..Replays::default() };
+        });
         self.head.send_replace(head);
     }
 
-    /// Drops all events in memory, because some may have been erased. The feeder loads the ring again.
+    /// Drops the ring, because some events may have been erased. Replays wait until the feeder has loaded it again.
     pub(super) fn reload(&self) {
-        self.drop_events();
+        self.drop_ring(|_| {});
         self.head.send_modify(|_| {});
     }
 
-    fn drop_events(&self) {
+    fn drop_ring(&self, change_replays: impl FnOnce(&mut Replays)) {
         // Counting under both locks keeps `load` and `add_replay` from storing what was read before.
         let (mut ring, mut replays) = (self.ring.write(), self.replays.lock());
         *ring = None;
-        *replays = Replays { first: replays.first + replays.entries.len() as u64, ..Replays::default() };
+        change_replays(&mut replays);
         self.resets.fetch_add(1, Ordering::SeqCst);
     }
 
@@ -180,12 +192,19 @@ impl Feed {
         self.wake.subscribe()
     }
 
-    /// Creates the ring. Returns false if [`Feed::resets`] has changed since `resets`, before the page was read.
-    pub(super) fn load(&self, resets: u64, base: i64, page: EntryPage) -> bool {
+    /// The events of the replays in memory.
+    pub(super) fn replayed_sequences(&self) -> Vec<i64> {
+        self.replays.lock().entries.iter().map(|entry| entry.sequence).collect()
+    }
+
+    /// Creates the ring, and empties the replays of the `erased` events. Returns false if [`Feed::resets`] has changed
+    /// since `resets`, before both were read.
+    pub(super) fn load(&self, resets: u64, base: i64, page: EntryPage, erased: &[i64]) -> bool {
         let mut ring = self.ring.write();
         if resets != self.resets() {
             return false;
         }
+        self.replays.lock().erase(erased);
         let weight = ring.insert(Ring::new(self.ring_limit, base, page)).weight();
         drop(ring);
         self.metrics.ring_bytes.set(weight as i64);
@@ -249,7 +268,9 @@ impl Feed {
         if self.rules().paused {
             return None;
         }
-        let replays = self.replays.lock();
+        // Without a ring, the replays have not been checked for erasures yet.
+        let ring = self.ring.read();
+        let replays = ring.as_ref().map(|_| self.replays.lock())?;
         let number = number.max(replays.first);
         let entry = replays.entries.get((number - replays.first) as usize)?;
         Some((number, Arc::clone(entry)))

@@ -3,6 +3,7 @@
 use super::feed::Feed;
 use super::link::Link;
 use super::reader::{self, PageRequest};
+use crate::store;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio_util::sync::CancellationToken;
@@ -53,9 +54,14 @@ impl Feeder {
         loop {
             let connection = self.link.connection().await;
             let (resets, request) = (self.feed.resets(), self.request(0));
-            let read = reader::newest(&connection, &request, self.first_bytes);
-            if let Some((base, page)) = self.link.run(&connection, read).await
-                && self.feed.load(resets, base, page)
+            let read = async {
+                let erased =
+                    store::erased_among(&connection, &request.source, &self.feed.replayed_sequences())
+                        .await?;
+                Ok((reader::newest(&connection, &request, self.first_bytes).await?, erased))
+            };
+            if let Some(((base, page), erased)) = self.link.run(&connection, read).await
+                && self.feed.load(resets, base, page, &erased)
             {
                 return;
             }

@@ -178,9 +178,10 @@ pub(super) async fn body(context: RequestContext, path: Path<EventPath>) -> Resu
 /// The reason why an event was not found.
 async fn missing(context: &RequestContext, path: &EventPath) -> Result<RequestError, RequestError> {
     let (source, sequence) = (path.source.clone(), path.sequence()?);
-    let read =
-        async move |connection: Arc<PooledConnection>| store::is_erased(&connection, &source, sequence).await;
-    let is_erased = context.service.database.run(read).await?;
+    let read = async move |connection: Arc<PooledConnection>| {
+        store::erased_among(&connection, &source, &[sequence]).await
+    };
+    let is_erased = !context.service.database.run(read).await?.is_empty();
     Ok(if is_erased { RequestError::ErasedEvent } else { RequestError::UnknownEvent })
 }
 

@@ -29,7 +29,7 @@ hooks_core::statements! {
     /// The locations that the verifiers of source $1 have used.
     LOCATIONS = "select credentials, scheme_headers from hooks_relay.sources where name = $1";
     ERASURE_REVISION = "select change_id from hooks_relay.erasure_revision";
-    IS_ERASED = "select from hooks_relay.erased_events where source = $1 and sequence = $2";
+    ERASED_AMONG = "select sequence from hooks_relay.erased_events where source = $1 and sequence = any($2)";
     PAGE = include_str!("page.sql");
     NEWEST = include_str!("newest.sql");
     /// The event with sequence $2 of source $1, which arrived in [$3, $4). Omits a body above $5 bytes.
@@ -99,9 +99,17 @@ pub async fn erasure_revision(connection: &Connection) -> Result<Uuid, Error> {
     connection.row(ERASURE_REVISION, &[]).await?.map_or(Ok(Uuid::nil()), |row| row.try_get("change_id"))
 }
 
-/// Whether an event was erased.
-pub async fn is_erased(connection: &Connection, source: &str, sequence: i64) -> Result<bool, Error> {
-    Ok(connection.row(IS_ERASED, &[&source, &sequence]).await?.is_some())
+/// Those of the events that were erased.
+pub async fn erased_among(
+    connection: &Connection,
+    source: &str,
+    sequences: &[i64],
+) -> Result<Vec<i64>, Error> {
+    if sequences.is_empty() {
+        return Ok(Vec::new());
+    }
+    let rows = connection.rows(ERASED_AMONG, &[&source, &sequences]).await?;
+    rows.iter().map(|row| row.try_get("sequence")).collect()
 }
 
 /// Where a source has or had its credentials.

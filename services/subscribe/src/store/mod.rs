@@ -11,8 +11,8 @@ pub use hooks_core::event_days::{day_after, day_containing};
 pub use list::{ListPage, Listed, list};
 pub use listeners::{ListenerRow, delete_listeners, upsert_listeners};
 pub use log::{
-    DayQuery, Head, PageRow, Stored, between, body, count_after, erasure_revision, event, heads, is_erased,
-    locations, newest, page,
+    DayQuery, Head, PageRow, Stored, between, body, count_after, erased_among, erasure_revision, event,
+    heads, locations, newest, page,
 };
 pub use push::deliveries;
 pub use replays::{ReplayRow, replay_head, replays};

@@ -102,3 +102,18 @@ async fn replay_of_an_erased_event_is_not_sent() {
     }
     assert_eq!(stream.next_message(TIMEOUT).await.json()["sequence"], 2);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn erasure_removes_only_its_own_events_from_the_waiting_replays() {
+    let relay = Setup { settings: LARGE_RING, ..Setup::default() }.start().await;
+    let mut stream = slow_listener(&relay).await;
+    for sequence in [31, 2] {
+        crate::replays::request_replay(&relay, "render", sequence).await;
+    }
+    relay.wait_metric("hooks_subscribe_replays_total{source=\"render\"}", |replays| replays == 2.0).await;
+    erase(&relay, 31..=59).await;
+    relay.wait_metric(RING_BYTES, |bytes| bytes < 5e6).await;
+    let messages = stream.collect_until(32, TIMEOUT).await;
+    let replays = messages.iter().map(|message| message.json()).filter(|json| json["replay"] == true);
+    assert_eq!(replays.map(|json| json["sequence"].clone()).collect::<Vec<_>>(), [2]);
+}

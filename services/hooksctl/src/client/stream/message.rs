@@ -1,5 +1,6 @@
 //! An event as the subscribe service returns it, both in the stream and on the fetch route.
 
+use super::SleepAwareInstant;
 use bytes::Bytes;
 use hooks_api::subscribe::{Body, Event};
 use hooks_api::{FieldError, Timestamp};
@@ -38,6 +39,8 @@ pub struct Message {
     pub body_sha256: String,
     /// The original JSON.
     pub raw: String,
+    /// When this process got the event.
+    pub read_at: SleepAwareInstant,
 }
 
 impl Message {
@@ -66,6 +69,7 @@ impl Message {
             body,
             body_sha256: event.body_sha256,
             raw: raw.to_owned(),
+            read_at: SleepAwareInstant::now(),
         })
     }
 

@@ -32,6 +32,7 @@ const COLUMNS: [Column; 3] = [Column::left("Event"), Column::left("Type"), Colum
 ///
 /// Talks to: the inspector.
 #[derive(Debug, clap::Args)]
+#[command(override_usage = "hooksctl events erase [OPTIONS] <EVENTS|--where|--containing>")]
 #[command(group(clap::ArgGroup::new("selection").required(true).args(["events", "filter", "containing"])))]
 pub struct Args {
     /// Events such as demo/2

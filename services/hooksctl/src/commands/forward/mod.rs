@@ -1,6 +1,7 @@
 //! `hooksctl forward`: sends every event of a source to a local URL, as it was received.
 
 mod cursor;
+mod erasures;
 mod run;
 #[cfg(test)]
 mod tests;

@@ -1,12 +1,13 @@
 //! Follows the stream: delivers events, retries, saves the position, and reports.
 
 use super::cursor::CursorFile;
+use super::erasures::ErasureCheck;
 use crate::args::ranges::Ranges;
 use crate::client::Endpoint;
 use crate::client::stream::{
     Comment, Connected, Item, Message, Missed, Queue, ReaderOptions, SleepAwareInstant, pause,
 };
-use crate::error::{CommandError, Exit, ExitExt as _};
+use crate::error::{CommandError, Exit, ExitExt as _, is_erased};
 use crate::forwarding::{Attempt, AttemptResult, Forwarder, Next, Report, Rule};
 use crate::output::{Mark, counted, printable};
 use anyhow::Result;
@@ -37,6 +38,7 @@ pub struct Progress {
     /// Numbers that the server has skipped and that are not reported yet. Includes filtered ones.
     skipped: Ranges,
     cursor_error_shown: bool,
+    erasures: ErasureCheck,
 }
 
 impl Progress {
@@ -76,6 +78,7 @@ enum End {
     Delivered,
     Cancelled,
     Skipped,
+    Erased,
     /// The stream sends it again if it is still fresh.
     Postponed,
 }
@@ -234,6 +237,7 @@ impl Run {
         };
         let end = match end {
             Ok(end) => end,
+            Err(error) if is_erased(&error) => End::Erased,
             // The event itself is invalid: sending it again cannot help.
             Err(error) if error.is_exit(Exit::Failure) && !self.exit_on_error => {
                 self.unreadable(message.moves_cursor.then_some(message.sequence), &error.to_string())?;
@@ -245,6 +249,10 @@ impl Run {
             End::Delivered => self.progress.delivered += 1,
             End::Cancelled => self.progress.cancelled += 1,
             End::Skipped => self.progress.given_up += 1,
+            End::Erased => {
+                let text = format!("{}/{} was erased and is left out", message.source, message.sequence);
+                self.report.say(Mark::Warning, &text);
+            }
             End::Postponed => return Ok(()),
         }
         if message.moves_cursor {
@@ -262,6 +270,9 @@ impl Run {
                 Ok(body) => return Ok(body),
                 Err(error) => error,
             };
+            if is_erased(&error) {
+                return Err(error);
+            }
             if error.is_exit(Exit::NotFound) {
                 return Err(CommandError::failed(error.to_string()).into());
             }
@@ -281,6 +292,9 @@ impl Run {
         let first = Instant::now();
         let mut number = 1;
         loop {
+            if self.progress.erasures.is_erased(&self.endpoint, message, number > 1).await {
+                return Ok(End::Erased);
+            }
             let began = Instant::now();
             let attempt = self.forwarder.attempt(message, body, is_replay, number).await?;
             let next = match rule.next(&attempt, first.elapsed()) {

@@ -1,13 +1,15 @@
 //! The SQL of erasures, with typed functions around it.
 
+use hooks_api::Timestamp;
 use hooks_api::erasure::{ErasureResult, EventKey, PlannedEvent};
 use hooks_core::db::{Connection, FromRow, StoreError};
 use hooks_core::event_days::day_containing;
 use std::ops::Range;
-use time::OffsetDateTime;
+use time::{Date, OffsetDateTime};
 
 hooks_core::statements! {
     CONTENTS = include_str!("contents.sql");
+    RETURNING_DAY = include_str!("returning_day.sql");
     /// The event $2 of source $1, received in [$3, $4), unless it is erased.
     INTACT =
         "select source, sequence, event_type, received_at from hooks_relay.events
@@ -46,6 +48,16 @@ pub(super) async fn contents(
 pub(super) async fn find(db: &Connection, event: &EventKey) -> Result<Option<PlannedEvent>, StoreError> {
     let Some(day) = day_containing(db, &event.source, event.sequence).await? else { return Ok(None) };
     Ok(db.find(INTACT, &[&event.source, &event.sequence, &day.start(), &day.end()]).await?)
+}
+
+/// A day between the times whose events cannot be read now, but will return to the log.
+pub(super) async fn returning_day(
+    db: &Connection,
+    from: Option<Timestamp>,
+    until: Option<Timestamp>,
+) -> Result<Option<Date>, StoreError> {
+    let row = db.row(RETURNING_DAY, &[&from.map(|from| from.0), &until.map(|until| until.0)]).await?;
+    Ok(row.map(|row| row.try_get("day")).transpose()?)
 }
 
 /// Needs a transaction.

@@ -54,6 +54,10 @@ const NOT_WALKED: &[&str] = &[
     "index::PIECE_BYTES",
     // Used only for erased events. tests/it/plans.rs checks its plan.
     "erased::SHOW",
+    // The scan before an erasure reads the whole log on purpose. tests/it/plans.rs checks the plan of each step.
+    "store::CONTENTS",
+    // Reads deliveries only while a partition is detached.
+    "store::RETURNING_DAY",
 ];
 
 /// Whether a table grows with the log or with the delivery history.
