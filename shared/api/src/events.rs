@@ -2,12 +2,15 @@
 
 use crate::push::{Delivery, LastOutcome};
 use crate::text::text_enum;
-use crate::{DeliveryId, ErrorKind, MAX_PAGE_SIZE, SubscriptionId, Timestamp, query};
+use crate::{DeliveryId, ErrorKind, MAX_PAGE_SIZE, SubscriptionId, Timestamp, query, subscribe};
 use postgres_from_row::FromRow;
 use serde::{Deserialize, Serialize};
 use utoipa::openapi::RefOr;
 use utoipa::openapi::schema::{ArrayBuilder, ObjectBuilder, OneOfBuilder, Schema, Type};
 use utoipa::{IntoParams, PartialSchema, ToSchema};
+
+/// What the inspector shows in place of a credential.
+pub const MASK: &str = "••••••••";
 
 /// The parameters of `GET /api/events`.
 #[derive(Debug, Clone, Default, Serialize, Deserialize, IntoParams)]
@@ -136,9 +139,29 @@ pub struct EventSummary {
     /// IP address of the sender.
     pub remote_addr: Option<String>,
     pub body_bytes: i64,
+    pub body_sha256: String,
     /// When the event was erased, or null. An erased event has an empty path, and no headers, body or sender.
     pub erased_at: Option<Timestamp>,
     pub push: PushState,
+}
+
+/// The event as the subscribe service lists it.
+impl From<EventSummary> for subscribe::EventSummary {
+    fn from(event: EventSummary) -> Self {
+        Self {
+            delivery_id: event.delivery_id,
+            provider_timestamp: event.provider_timestamp,
+            received_at: event.received_at,
+            event_id: event.event_id,
+            sequence: event.sequence,
+            method: event.method,
+            path: event.path.replace(MASK, "***"),
+            event_type: event.event_type,
+            body_bytes: event.body_bytes,
+            body_sha256: event.body_sha256,
+            remote_addr: event.remote_addr,
+        }
+    }
 }
 
 /// The push deliveries of an event: their number by state, and what holds the event up.

@@ -27,9 +27,10 @@ pub fn parse_last(text: &str) -> Result<Duration, FieldError> {
     }
 }
 
-/// `--from`, `--until`: RFC 3339, or how long ago.
+/// `--from`, `--until`: RFC 3339, a date for its start in UTC, or how long ago.
 pub fn parse_timestamp(text: &str) -> Result<Timestamp, FieldError> {
-    if let Ok(at) = OffsetDateTime::parse(text, &Rfc3339) {
+    let parse = |text: &str| OffsetDateTime::parse(text, &Rfc3339);
+    if let Ok(at) = parse(text).or_else(|_| parse(&format!("{text}T00:00:00Z"))) {
         return supported(at.checked_to_offset(time::UtcOffset::UTC));
     }
     ago(parse_duration(text).map_err(|_| {
@@ -65,6 +66,7 @@ mod tests {
             parse_timestamp("2026-05-09T16:00:00+02:00").map(|at| at.to_string()),
             Ok("2026-05-09T14:00:00Z".to_owned())
         );
+        assert_eq!(parse_timestamp("2026-05-09"), parse_timestamp("2026-05-09T00:00:00Z"));
         assert!(parse_timestamp("2h").is_ok());
         assert!(parse_timestamp("yesterday").is_err());
     }

@@ -99,7 +99,7 @@ async fn list(global: &Global, args: ListArgs) -> Result<()> {
     let search = args.search.text()?;
     let more = match search_index(global, &args, search.as_deref()).await {
         Some((events, more)) => {
-            List::new(global.json, &COLUMNS).print(&events, |event| Row::from(event).cells(&args.source))?;
+            List::new(global.json, &COLUMNS).print(&events, |event| cells(&args.source, event))?;
             (!events.is_empty()).then_some(more)
         }
         None => list_stored(global, &args, search.clone()).await?,
@@ -135,7 +135,7 @@ async fn list_stored(global: &Global, args: &ListArgs, search: Option<String>) -
     let mut pages = endpoint.event_pages(source, &query)?;
     while let Some(page) = pages.next().await? {
         let events = &page[..page.len().min(limit - printed)];
-        list.print(events, |event| Row::from(event).cells(source))?;
+        list.print(events, |event| cells(source, event))?;
         printed += events.len();
         if printed == limit {
             return Ok(Some(events.len() < page.len() || pages.has_next()));
@@ -155,12 +155,12 @@ async fn list_stored(global: &Global, args: &ListArgs, search: Option<String>) -
 }
 
 /// The events that the inspector's index finds, and whether there are more. None if subscribe has to scan instead: the
-/// inspector lacks an option, rejects a listener's token, or cannot be reached.
+/// inspector lacks an option, rejects a listener's token, does not show the source, or cannot be reached.
 async fn search_index(
     global: &Global,
     args: &ListArgs,
     search: Option<&str>,
-) -> Option<(Vec<events::EventSummary>, bool)> {
+) -> Option<(Vec<EventSummary>, bool)> {
     let needs_scan = args.asc
         || args.after.or(args.before).is_some()
         || args.delivery_id.is_some()
@@ -169,15 +169,16 @@ async fn search_index(
     if needs_scan || global.server.is_some() && global.inspector.is_none() {
         return None;
     }
-    let query = events::EventQuery {
-        source: Some(args.source.clone()),
-        q: Some(search?.to_owned()),
-        from: args.from,
-        until: args.until,
-        ..events::EventQuery::default()
-    };
-    let limit = usize::try_from(args.limit).unwrap_or(usize::MAX);
-    global.inspector().ok()?.search_events(&query).ok()?.take(limit).await.ok()
+    let all = events::EventQuery { source: Some(args.source.clone()), ..events::EventQuery::default() };
+    let query =
+        events::EventQuery { q: Some(search?.to_owned()), from: args.from, until: args.until, ..all.clone() };
+    let (inspector, limit) = (global.inspector().ok()?, usize::try_from(args.limit).unwrap_or(usize::MAX));
+    let (found, more) = inspector.search_events(&query).ok()?.take(limit).await.ok()?;
+    if found.is_empty() {
+        // The inspector also returns an empty list for a source that is misspelt or that the token may not see.
+        inspector.search_events(&all).ok()?.find(|_| true).await.ok()??;
+    }
+    Some((found.into_iter().map(EventSummary::from).collect(), more))
 }
 
 fn empty_message(args: &ListArgs, search: Option<&str>) -> String {
@@ -192,7 +193,7 @@ fn empty_message(args: &ListArgs, search: Option<&str>) -> String {
             &format!("No events of {source} match `{}`. Search for", printable(search)),
             &[
                 ("a whole value", &list("ada@example.com")),
-                ("one with spaces", &list("'\"Ada Lovelace\"'")),
+                ("one with spaces or =", &list("'\"Ada Lovelace\"'")),
                 ("a field of the body", &list("body.customer.id=42")),
                 ("a header", &list("headers.x-region=eu")),
             ],
@@ -215,40 +216,15 @@ const COLUMNS: [Column; 5] = [
     Column::left("Delivery id"),
 ];
 
-/// What a list shows of an event. Subscribe and the inspector describe events with different types.
-struct Row<'a> {
-    sequence: i64,
-    event_type: Option<&'a str>,
-    body_bytes: i64,
-    received_at: Timestamp,
-    delivery_id: &'a str,
-}
-
-impl<'a> From<&'a EventSummary> for Row<'a> {
-    fn from(event: &'a EventSummary) -> Self {
-        let EventSummary { sequence, body_bytes, received_at, ref delivery_id, .. } = *event;
-        Self { sequence, event_type: event.event_type.as_deref(), body_bytes, received_at, delivery_id }
-    }
-}
-
-impl<'a> From<&'a events::EventSummary> for Row<'a> {
-    fn from(event: &'a events::EventSummary) -> Self {
-        let events::EventSummary { sequence, body_bytes, received_at, ref delivery_id, .. } = *event;
-        Self { sequence, event_type: event.event_type.as_deref(), body_bytes, received_at, delivery_id }
-    }
-}
-
-impl Row<'_> {
-    fn cells(&self, source: &str) -> Vec<String> {
-        let paint = Paint::stdout();
-        vec![
-            paint.paint(Colour::Faint, &format!("{source}/{}", self.sequence)),
-            paint.paint(Colour::Strong, &printable(self.event_type.unwrap_or("(no type)"))),
-            size(self.body_bytes.unsigned_abs()),
-            paint.paint(Colour::Faint, &time(self.received_at)),
-            paint.paint(Colour::Faint, &printable(self.delivery_id)),
-        ]
-    }
+fn cells(source: &str, event: &EventSummary) -> Vec<String> {
+    let paint = Paint::stdout();
+    vec![
+        paint.paint(Colour::Faint, &format!("{source}/{}", event.sequence)),
+        paint.paint(Colour::Strong, &printable(event.event_type.as_deref().unwrap_or("(no type)"))),
+        size(event.body_bytes.unsigned_abs()),
+        paint.paint(Colour::Faint, &time(event.received_at)),
+        paint.paint(Colour::Faint, &printable(&event.delivery_id)),
+    ]
 }
 
 async fn show(global: &Global, args: ShowArgs) -> Result<()> {

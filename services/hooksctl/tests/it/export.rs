@@ -12,7 +12,7 @@ use std::fs::File;
 use std::io::{BufRead as _, BufReader};
 use std::path::Path;
 
-use crate::context::TestContext;
+use crate::context::{ADMIN, TestContext};
 use crate::support::{Relay, TIMEOUT, TOKEN, assert_says};
 
 const EVENTS: i64 = 10_000;
@@ -60,6 +60,8 @@ async fn export_has_the_stored_hashes_across_an_interruption() {
     let third_page = proxy.hold_when(At::bytes(is_page).nth(3), Gate::closed());
     let running = relay.ctl(&export).args(["--server", &format!("http://{}", proxy.addr())]).start();
     third_page.wait(4 * TIMEOUT).await;
+    let second = ["events", "export", "demo", "--continue", "-o", file.to_str().expect("UTF-8")];
+    assert_says(&relay.run(&second).await, 2, &["in use by another export"]);
     running.signal(Signal::Kill);
     running.wait_exit(TIMEOUT).await;
     let written = std::fs::read_to_string(&file).expect("a part");
@@ -95,6 +97,7 @@ async fn continuing_adds_new_events_and_changes_no_other_file() {
     let file = relay.config.dir().join("demo.jsonl");
     let export = ["events", "export", "demo", "-o", file.to_str().expect("UTF-8")];
     let again = [&export[..], &["--continue"]].concat();
+    assert_says(&relay.run(&["events", "export", "demo", "-o", "-"]).await, 2, &["omit the option"]);
     std::fs::write(&file, "{\"sour").expect("half a line");
     assert_says(&relay.run(&export).await, 2, &["already exists", "--continue"]);
     assert_says(&relay.run(&again).await, 0, &["Exported 2 events"]);
@@ -162,4 +165,41 @@ async fn search_with_a_listeners_token_scans_and_says_how_far_it_got() {
         "{logs}"
     );
     assert_eq!(as_listener(&["3", "--before", &end.to_string()]).await.0, [3]);
+}
+
+#[tokio::test]
+async fn index_and_scan_print_the_same() {
+    let context = TestContext::start("").await;
+    let relay = &context.relay;
+    relay.store("one", b"{\"to\": \"ada\"}").await;
+    relay.db.execute("update events set target = '/ingest/demo?token=hidden&a=1'", &[]).await;
+    let search = ["events", "list", "demo", "ada", "--json", "--token"];
+    let scanned = relay.run(&[&search[..], &[TOKEN]].concat()).await.expect_success();
+    assert_eq!(parsed(&scanned.stdout)[0]["path"], "/ingest/demo?token=***&a=1");
+    assert_says(
+        &context.run(&["events", "list", "dmeo", "ada", "--server", &relay.subscribe.url("").await]).await,
+        3,
+        &["dmeo"],
+    );
+    // Only the inspector can respond to this one.
+    let indexed = context.run(&[&search[..], &[ADMIN, "--server", "http://127.0.0.1:1"]].concat()).await;
+    assert_eq!(indexed.expect_success().stdout, scanned.stdout);
+}
+
+#[tokio::test]
+async fn token_for_another_source_finds_and_exports_nothing() {
+    const OTHER: &str = "hk_listener_of_another_source_000000000000000";
+    let context = TestContext::start("").await;
+    context.relay.store("one", b"{\"to\": \"ada\"}").await;
+    context.relay.make_token(OTHER, "listener", &["other"]).await;
+    for command in [&["list"][..], &["export"], &["export", "--output", "demo.jsonl"]] {
+        let running =
+            context.ctl(&[&["events"], command, &["demo", "ada", "--token", OTHER]].concat()).start();
+        assert_eq!(running.wait_exit(TIMEOUT).await.code(), Some(4), "{}", running.logs());
+        assert_eq!(running.stdout(), "");
+    }
+    assert!(
+        !context.relay.config.dir().join("demo.jsonl").exists(),
+        "an empty file means that nothing matches"
+    );
 }

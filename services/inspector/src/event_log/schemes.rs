@@ -1,6 +1,7 @@
 //! How each source verifies requests, without its secrets, and which parts of its requests are credentials. Credentials
 //! are masked wherever users see them.
 
+pub use hooks_api::events::MASK;
 use hooks_core::Config;
 use hooks_core::Secret;
 use hooks_core::config::Source;
@@ -22,8 +23,6 @@ const PLACEHOLDERS: [&str; 4] = [
     "WGZmZmZmZmZmZmZmZmZmZmZmZmZmZmZmZmZmZmZmZmY=",
     "MFkwEwYHKoZIzj0CAQYIKoZIzj0DAQcDQgAEaxfR8uEsQkf4vOblY6RA8ncDfYEt6zOg9KE5RdiYwpZP40Li/hp/m47n60p8D54WK84zV2sxXs7LtkBoN79R9Q==",
 ];
-
-pub const MASK: &str = "••••••••";
 
 /// The verification scheme of a source.
 #[derive(Debug, Clone, Default)]

@@ -81,5 +81,9 @@ for (let number = 0; number < QUERIES; number += 1) {
   const expected = scanned.flatMap((own, index) => (own.has(value) ? [index + 1] : []));
   const searched = await sequences(inspector, `/api/events?source=billing&limit=100&q=${encodeURIComponent(query)}`);
   assert.deepEqual(searched, expected, query);
+  // Subscribe has no index, so each search reads all payloads.
+  if (number % 8 === 0) {
+    assert.deepEqual(await sequences(subscribe, `/subscribe/billing/events?q=${encodeURIComponent(query)}`), expected, query);
+  }
 }
 console.log(`search and a scan agree on ${QUERIES} values`);

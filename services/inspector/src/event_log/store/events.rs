@@ -34,7 +34,7 @@ hooks_core::statements! {
     /// The events of source $1 after sequence $2 and up to $3, received in [$4, $5).
     AFTER =
         "select source, sequence, received_at, event_id, delivery_id, event_type, provider_timestamp, method,
-             target, remote_addr, erased_at,
+             target, remote_addr, erased_at, body_sha256,
              octet_length(body)::bigint as body_bytes
          from hooks_relay.events
          where source = $1 and sequence > $2 and sequence <= $3 and received_at >= $4 and received_at < $5
@@ -56,6 +56,7 @@ pub struct EventRow {
     pub remote_addr: Option<IpAddr>,
     pub erased_at: Option<OffsetDateTime>,
     pub body_bytes: i64,
+    pub body_sha256: Vec<u8>,
 }
 
 impl EventRow {

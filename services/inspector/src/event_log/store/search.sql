@@ -20,7 +20,7 @@ from (
 ) hit
 cross join lateral (
     select e.source, e.sequence, e.received_at, e.event_id, e.delivery_id, e.event_type, e.provider_timestamp, e.method,
-        e.target, e.remote_addr, e.erased_at, octet_length(e.body)::bigint as body_bytes, e.headers,
+        e.target, e.remote_addr, e.erased_at, e.body_sha256, octet_length(e.body)::bigint as body_bytes, e.headers,
         case when $6 then e.body else ''::bytea end as body
     from hooks_relay.events e
     where e.source = hit.source and e.sequence = hit.sequence and e.received_at >= $3 and e.received_at < $4

@@ -36,6 +36,7 @@ pub fn summary(context: &RequestContext, row: &EventRow, push: PushState) -> Eve
         path: context.state.schemes.shown_target(&row.source, &row.target),
         remote_addr: row.remote_addr.map(|address| address.to_string()),
         body_bytes: row.body_bytes,
+        body_sha256: hex::encode(&row.body_sha256),
         erased_at: row.erased_at.map(Timestamp),
         push,
     }

@@ -69,7 +69,7 @@ pub async fn run(global: &Global, args: ExportArgs) -> Result<()> {
         (Err(_), Some(_)) if export.events > 0 => {
             note("The export is incomplete. Run the command again with --continue.");
         }
-        (Err(_), _) => {}
+        (Err(_), _) => export.target.abandon(),
     }
     result
 }

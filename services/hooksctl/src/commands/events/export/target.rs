@@ -4,7 +4,7 @@ use crate::error::CommandError;
 use crate::output::raw;
 use anyhow::{Context as _, Result};
 use hooks_core::export::{Endings, LINE_START, Position, reopen};
-use std::fs::File;
+use std::fs::{File, TryLockError};
 use std::io::{self, BufReader, Seek as _, SeekFrom, Write as _};
 use std::os::unix::fs::{FileExt as _, OpenOptionsExt as _};
 use std::path::{Path, PathBuf};
@@ -15,7 +15,7 @@ const BLOCK_BYTES: u64 = 64 << 10;
 /// A file or standard output.
 #[derive(Debug)]
 pub struct Target {
-    file: Option<(PathBuf, File)>,
+    file: Option<OutputFile>,
     /// The length to which the file is cut before the first write. Until then, a failed run leaves it as it was.
     keep: Option<u64>,
     last_sequence: Option<i64>,
@@ -30,12 +30,12 @@ impl Target {
     /// # Errors
     /// The file cannot be created, or is not empty.
     pub fn new_file(path: &Path) -> Result<Self> {
-        let file = open(path)?;
-        if file.metadata()?.len() > 0 {
+        let output = OutputFile::open(path)?;
+        if output.file.metadata()?.len() > 0 {
             let problem = "already exists; add --continue, or choose another file";
             return Err(CommandError::usage(format!("--output: {} {problem}", path.display())).into());
         }
-        Ok(Self { file: Some((path.to_owned(), file)), ..Self::stdout() })
+        Ok(Self { file: Some(output), ..Self::stdout() })
     }
 
     /// Continues after the last complete line of a file, which may be missing or empty.
@@ -43,8 +43,9 @@ impl Target {
     /// # Errors
     /// The file cannot be read, or this command has not written it for this source.
     pub fn continued(path: &Path, source: &str) -> Result<Self> {
-        let file = open(path)?;
-        let found = inspect(&file, source).with_context(|| format!("{} cannot be read", path.display()))?;
+        let output = OutputFile::open(path)?;
+        let found =
+            inspect(&output.file, source).with_context(|| format!("{} cannot be read", path.display()))?;
         let (keep, last_sequence, endings) = match found {
             Content::NoLine => (0, None, Endings::default()),
             Content::Lines { open_bytes, last_sequence } => {
@@ -56,7 +57,7 @@ impl Target {
                 return Err(CommandError::usage(format!("--continue: {} {problem}", path.display())).into());
             }
         };
-        Ok(Self { file: Some((path.to_owned(), file)), keep: Some(keep), last_sequence, endings })
+        Ok(Self { file: Some(output), keep: Some(keep), last_sequence, endings })
     }
 
     /// The last event that an earlier run has written.
@@ -76,20 +77,47 @@ impl Target {
         self.write(self.endings.finish())
     }
 
+    /// Removes the file if this run has created it and written nothing. An empty export would mean that no event matches.
+    pub fn abandon(self) {
+        let Some(OutputFile { path, file, is_new: true }) = self.file else { return };
+        if file.metadata().is_ok_and(|metadata| metadata.len() == 0) {
+            let _ = std::fs::remove_file(path);
+        }
+    }
+
     fn write(&mut self, bytes: &[u8]) -> Result<()> {
-        let Some((path, file)) = &mut self.file else { return raw(bytes) };
+        let Some(OutputFile { path, file, .. }) = &mut self.file else { return raw(bytes) };
         let cut = self.keep.take().map_or(Ok(()), |length| file.set_len(length));
         cut.and_then(|()| file.write_all(bytes))
             .with_context(|| format!("{} cannot be written", path.display()))
     }
 }
 
-/// Only the owner may read a new file, because bodies can contain credentials and personal data.
-fn open(path: &Path) -> Result<File, CommandError> {
-    let file = File::options().read(true).append(true).create(true).mode(0o600).open(path);
-    file.map_err(|error| {
-        CommandError::usage(format!("--output: {} cannot be opened: {error}", path.display()))
-    })
+/// The file of an export. It is locked, because two runs with `--continue` would both add the same events.
+#[derive(Debug)]
+struct OutputFile {
+    path: PathBuf,
+    file: File,
+    /// Whether this run has created it.
+    is_new: bool,
+}
+
+impl OutputFile {
+    /// Only the owner may read a new file, because bodies can contain credentials and personal data.
+    fn open(path: &Path) -> Result<Self, CommandError> {
+        let invalid = |problem: &str| CommandError::usage(format!("--output: {} {problem}", path.display()));
+        if path == Path::new("-") {
+            return Err(invalid("is not a file; omit the option to write to standard output"));
+        }
+        let is_new = !path.is_symlink() && !path.exists();
+        let file = File::options().read(true).append(true).create(true).mode(0o600).open(path);
+        let file = file.map_err(|error| invalid(&format!("cannot be opened: {error}")))?;
+        // Some file systems have no locks. That must not prevent an export.
+        if let Err(TryLockError::WouldBlock) = file.try_lock() {
+            return Err(invalid("is in use by another export; wait for it to end"));
+        }
+        Ok(Self { path: path.to_owned(), file, is_new })
+    }
 }
 
 /// What a file has.
