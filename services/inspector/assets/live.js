@@ -102,6 +102,7 @@
     on("received", received);
     on("changed", changed);
   };
+  showState("Connecting…", false);
   open();
 
   const following = new AbortController();

@@ -39,7 +39,7 @@ pub use request::recorded::{OwnedRequest, Recorded};
 pub use secrecy::{ExposeSecret, SecretString as Secret};
 pub use setup::{ExtraKey, SecretOrigin, SecretSetup, Setup, mistaken_secrets};
 pub use signer::{Signer, can_sign, carries_several};
-pub use summary::SummaryFields;
+pub use summary::{EventSummary, SummaryFields};
 pub use verdict::{
     ChallengeResponse, Dedupe, DuplicatePolicy, Reason, Rejection, Summary, Verdict, Verified,
 };

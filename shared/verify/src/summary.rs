@@ -38,7 +38,7 @@ enum Fact {
 
 /// What one event is about. The texts come from its body, so they are untrusted.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Summary {
+pub struct EventSummary {
     /// Such as `opened`.
     pub action: Option<String>,
     /// Such as `cus_123` and `25.99 EUR`.
@@ -47,9 +47,9 @@ pub struct Summary {
 
 impl SummaryFields {
     /// Summarizes a body. Leaves out what the body does not have.
-    pub fn read(&self, body: &Value) -> Summary {
+    pub fn read(&self, body: &Value) -> EventSummary {
         let first = |alternatives: &Vec<Fact>| alternatives.iter().find_map(|fact| self.fact(fact, body));
-        Summary {
+        EventSummary {
             action: self.action.as_ref().and_then(|pointer| text_at(body, pointer)),
             facts: self.facts.iter().filter_map(first).collect(),
         }
@@ -116,7 +116,7 @@ mod tests {
     use crate::{credentials, preset, presets};
     use serde_json::json;
 
-    fn read(name: &str, body: &Value) -> Summary {
+    fn read(name: &str, body: &Value) -> EventSummary {
         preset(name).and_then(|preset| preset.summary).expect("a summary").read(body)
     }
 
@@ -126,8 +126,11 @@ mod tests {
         assert_eq!(read("github", &body).facts, ["acme/shop"]);
         body["pull_request"] = json!({"number": 12});
         let summary = read("github", &body);
-        assert_eq!(summary, Summary { action: Some("opened".into()), facts: vec!["acme/shop #12".into()] });
-        assert_eq!(read("github", &json!([{"action": {}}])), Summary::default());
+        assert_eq!(
+            summary,
+            EventSummary { action: Some("opened".into()), facts: vec!["acme/shop #12".into()] }
+        );
+        assert_eq!(read("github", &json!([{"action": {}}])), EventSummary::default());
     }
 
     #[test]

@@ -39,6 +39,7 @@ const HANDLER_HEADERS: &[&str] = &[
     "sec-fetch-site",
     "x-hooks-csrf",
     "x-hooks-refresh",
+    "x-hooks-without-list",
 ];
 
 /// Allows only our own scripts, styles and images, and forbids frames.

@@ -4,7 +4,7 @@ use crate::http::caller::VisibleSources;
 use crate::http::error::Error;
 use crate::http::{Json, Query, RequestContext};
 use crate::sources;
-use crate::sources::series::{self, Summary, TOTAL};
+use crate::sources::series::{self, Aggregate, TOTAL};
 use crate::sources::store::samples;
 use crate::ui::plot::Span;
 use hooks_api::Timestamp;
@@ -25,10 +25,10 @@ pub async fn read(context: &RequestContext, period: Period) -> Result<(Overview,
     let (mut pending, mut oldest, mut backlog, mut processes) = (Vec::new(), Vec::new(), None, Vec::new());
     let (mut rejected, mut workers) = (Vec::new(), Vec::new());
     if visible == VisibleSources::All {
-        pending = series::values(&db, TOTAL, "pending", span, Summary::Max).await?;
-        oldest = series::values(&db, TOTAL, "oldest_due", span, Summary::Max).await?;
-        rejected = series::values(&db, TOTAL, "rejected", span, Summary::Mean).await?;
-        workers = series::values(&db, "alive", "push-worker", span, Summary::Min).await?;
+        pending = series::values(&db, TOTAL, "pending", span, Aggregate::Max).await?;
+        oldest = series::values(&db, TOTAL, "oldest_due", span, Aggregate::Max).await?;
+        rejected = series::values(&db, TOTAL, "rejected", span, Aggregate::Mean).await?;
+        workers = series::values(&db, "alive", "push-worker", span, Aggregate::Min).await?;
         backlog = Some(samples::backlog(&db).await?);
         processes = sources::store::listeners::processes(&db).await?;
     }

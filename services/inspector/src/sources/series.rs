@@ -57,7 +57,7 @@ pub fn rates(samples: &[Sample]) -> Vec<Point> {
 
 /// Which value stands for all samples of a step.
 #[derive(Debug, Clone, Copy)]
-pub enum Summary {
+pub enum Aggregate {
     Max,
     Min,
     Mean,
@@ -69,16 +69,16 @@ pub async fn values(
     series: &str,
     subject: &str,
     span: Span,
-    summary: Summary,
+    aggregate: Aggregate,
 ) -> Result<Vec<Point>, StoreError> {
     let samples = samples::read(db, series, subject, span.from).await?;
     let step_of = |sample: &Sample| sample.at.unix_timestamp() / span.step.whole_seconds();
     let summarize = |step: &[Sample]| {
         let values = step.iter().map(|sample| sample.value);
-        let value = match summary {
-            Summary::Max => values.reduce(f64::max)?,
-            Summary::Min => values.reduce(f64::min)?,
-            Summary::Mean => values.sum::<f64>() / step.len() as f64,
+        let value = match aggregate {
+            Aggregate::Max => values.reduce(f64::max)?,
+            Aggregate::Min => values.reduce(f64::min)?,
+            Aggregate::Mean => values.sum::<f64>() / step.len() as f64,
         };
         Some(Point { at: Timestamp(step.last()?.at), value })
     };

@@ -108,7 +108,7 @@ pub fn lines(name: &str, points: &[Point], second: (&str, &[Point]), unit: Unit,
     };
     let highest = |points: &[Point]| points.iter().map(|point| point.value).fold(0.0, f64::max);
     let (first, second, label) = (within(points), within(second.1), second.0);
-    if first.is_empty() && second.is_empty() {
+    if first.len() < 2 && highest(&first).max(highest(&second)) == 0.0 {
         return empty_plot(name, "No data yet. The first values appear within two minutes.");
     }
     let top = unit.top(highest(&first).max(highest(&second)));
@@ -240,6 +240,16 @@ mod tests {
         let path = drawn.split("class=\"line\" d=\"").nth(1).and_then(|rest| rest.split('"').next());
         assert_eq!(path, Some("M0.0 60.0L10.0 0.0M300.0 120.0h0.1M600.0 30.0h0.1"), "{drawn}");
         assert!(drawn.contains("aria-label=\"Rate: max 2\"") && drawn.contains("23:20"), "{drawn}");
+    }
+
+    #[test]
+    fn first_sample_of_a_new_installation_is_not_drawn_as_an_empty_line() {
+        let span = Span::fitted(Duration::HOUR, None, MAX_POINTS);
+        let zero = [Point { at: Timestamp(span.to), value: 0.0 }];
+        for first in [&zero[..], &[]] {
+            let drawn = lines("Rate", first, ("rejected", &zero), Unit::Number, span).into_string();
+            assert!(drawn.contains("No data yet."), "{drawn}");
+        }
     }
 
     #[test]

@@ -1,7 +1,7 @@
 // Working through the events of GitHub and Stripe: titles, the list beside an event, search and its completions.
 import assert from "node:assert/strict";
 import { Mouse, go, isLive, newPage, rows, see } from "./browser.mjs";
-import { receiver, until } from "./relay.mjs";
+import { until } from "./relay.mjs";
 import { send } from "./sources.mjs";
 
 const address = "customer@example.com";
@@ -37,9 +37,7 @@ async function shows(on, name) {
 }
 
 /** Sends github/1 to github/6 and stripe/1 to stripe/6. All are delivered, except stripe/5. */
-export async function providerEvents(scenario) {
-  const { relay, admin, step, forwarded } = scenario;
-  const accounting = scenario.accounting = await receiver(200);
+export async function providerEvents({ relay, admin, step, forwarded, accounting }) {
   relay.run("push", "add", "github", forwarded.url, "--name", "ci");
   relay.run("push", "add", "stripe", accounting.url, "--name", "accounting");
   await go(admin, "/events");

@@ -3,11 +3,14 @@
 import assert from "node:assert/strict";
 import { copyFileSync, mkdirSync } from "node:fs";
 import { join } from "node:path";
+import * as accounts from "./accounts.mjs";
 import * as browser from "./browser.mjs";
 import { earlyPage, everyPage, findings, history } from "./appearance.mjs";
+import * as deliveries from "./deliveries.mjs";
 import { fromAddressToRetry, providerEvents, searchBox, splitView } from "./events.mjs";
-import { Relay } from "./relay.mjs";
-import { Scenario } from "./scenario.mjs";
+import * as input from "./input.mjs";
+import * as list from "./list.mjs";
+import { Relay, receiver } from "./relay.mjs";
 import { connectProvider, manageWithoutScriptOrMouse } from "./sources.mjs";
 
 const shots = process.env.HOOKS_SHOTS ?? join(import.meta.dirname, "shots");
@@ -20,7 +23,10 @@ const picture = async (on, name) => {
   await on.screenshot({ path: join(shots, `${name}.png`) });
   assert.deepEqual(await findings(on), [], name);
 };
-const scenario = new Scenario(relay, step, picture);
+/** What the steps share. They add the paths of pages that they create. */
+const scenario = {
+  relay, step, picture, pushed: await receiver(500), forwarded: await receiver(200), accounting: await receiver(200),
+};
 
 /** The paths of all pages, each with its expected status. */
 async function paths() {
@@ -44,27 +50,28 @@ try {
   await relay.start();
   step("the relay runs");
   await browser.open(relay.inspector);
-  await scenario.begin();
+  scenario.admin = await browser.newPage();
+  scenario.member = await browser.newPage();
   await earlyPage("/login", "/first-visit", shots);
-  await scenario.firstAdmin();
+  await accounts.firstAdmin(scenario);
   await earlyPage("/", "/first-run", shots, await scenario.admin.context().storageState());
-  await scenario.firstEvent();
-  await scenario.secondUser();
-  await scenario.ownSourcesOnly();
-  await scenario.live();
-  await scenario.aside();
-  await scenario.search();
-  await scenario.replayToForward();
-  await scenario.failedDelivery();
-  await scenario.stalledSubscription();
-  await scenario.tasks();
-  await scenario.rejectedRequests();
-  await scenario.untrustedContent();
-  await scenario.withoutScript();
-  await scenario.withoutMouse();
-  await scenario.byKeyboard();
-  await scenario.audit();
-  await scenario.transformation();
+  await accounts.firstEvent(scenario);
+  await accounts.secondUser(scenario);
+  await accounts.ownSourcesOnly(scenario);
+  await list.live(scenario);
+  await list.aside(scenario);
+  await list.search(scenario);
+  await list.replayToForward(scenario);
+  await deliveries.failedDelivery(scenario);
+  await deliveries.stalledSubscription(scenario);
+  await deliveries.tasks(scenario);
+  await list.rejectedRequests(scenario);
+  await list.untrustedContent(scenario);
+  await input.withoutScript(scenario);
+  await input.withoutMouse(scenario);
+  await input.byKeyboard(scenario);
+  await accounts.audit(scenario);
+  await deliveries.transformation(scenario);
   await connectProvider(scenario);
   await manageWithoutScriptOrMouse(scenario);
   await providerEvents(scenario);
@@ -87,7 +94,7 @@ try {
   console.error(relay.log.split("\n").filter((line) => /WARN|ERROR/.test(line)).slice(-15).join("\n"));
 } finally {
   await browser.close();
-  scenario.end();
+  for (const server of [scenario.pushed, scenario.forwarded, scenario.accounting]) server.stop();
   await relay.stop();
 }
 process.exit(failure ? 1 : 0);

@@ -260,7 +260,7 @@ async fn list_shows_the_result_of_each_event_in_words() {
         &[
             "four",
             "alpha/4",
-            "No matching subscription",
+            "Stored for listeners",
             "three",
             "Delivered to 2 subscriptions",
             "two",

@@ -260,8 +260,8 @@ async fn page_stays_short_and_counts_every_problem_with_many_sources() {
             "100 things need attention",
             "and 95 more",
             "Routes",
-            "many97-1",
             "6 more subscriptions",
+            "many97-1",
             "Showing 8 of",
         ],
     );

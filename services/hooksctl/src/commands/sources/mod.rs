@@ -15,7 +15,7 @@ use crate::output::words::still_pushed;
 use crate::output::{Colour, Column, Paint, note, printable};
 use anyhow::Result;
 use hooks_api::sources::{ManagedBy, SourceStatus};
-use hooks_core::config::{self, Service};
+use hooks_core::config::{self, SYSTEM_SOURCE, Service};
 use std::path::PathBuf;
 
 /// Add, list and check sources
@@ -113,7 +113,7 @@ fn cells(source: &SourceSummary) -> Vec<String> {
     vec![
         paint.paint(Colour::Strong, &name),
         paint.paint(colour, status),
-        source.managed_by.to_string(),
+        if source.name == SYSTEM_SOURCE { "built in".to_owned() } else { source.managed_by.to_string() },
         paint.paint(Colour::Faint, &last),
         paint.paint(Colour::Faint, &source.last_received_at.map_or_else(|| "never".to_owned(), time)),
         source.listeners.to_string(),

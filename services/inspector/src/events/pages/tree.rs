@@ -14,6 +14,8 @@ const MAX_VALUES: usize = 2_000;
 /// Lists and objects with more members, and those that are nested deeper, are folded.
 const MAX_MEMBERS: usize = 20;
 const MAX_DEPTH: usize = 4;
+/// Objects down to this depth are never folded. They are what an event is about, such as Stripe's `data.object`.
+const SUBJECT_DEPTH: usize = 2;
 
 /// Links from a value to the events that have it.
 #[derive(Debug)]
@@ -67,8 +69,9 @@ impl<'a> ValueLinks<'a> {
             } }
             div { (indent) (close) (comma) }
         };
+        let open_depth = if matches!(value, Json::Object(_)) { SUBJECT_DEPTH } else { 0 };
         // The style sheet adds the number of members to a folded line, so that the text content stays JSON.
-        let folded = location.depth > 0 && (length > MAX_MEMBERS || location.depth == MAX_DEPTH);
+        let folded = location.depth > open_depth && (length > MAX_MEMBERS || location.depth == MAX_DEPTH);
         html! {
             @if folded { details {
                 summary data-more=(format!("… {length}")) { (start) (open) span hidden { "\n" } } (inside)
@@ -167,6 +170,15 @@ mod tests {
         let html = shown(&value.to_string());
         assert_eq!(text(&html).trim_end(), serde_json::to_string_pretty(&value).expect("JSON"));
         assert_eq!(html.matches("<details>").count(), 2, "{html}");
+    }
+
+    #[test]
+    fn large_objects_are_folded_only_below_the_subject() {
+        let members: Vec<String> = (0..=MAX_MEMBERS).map(|n| format!(r#""m{n}":1"#)).collect();
+        let large = format!("{{{}}}", members.join(","));
+        let is_folded = |json: &str| shown(&json.replace("LARGE", &large)).contains("<details>");
+        assert!(!is_folded(r#"{"data":{"object":LARGE}}"#));
+        assert!(is_folded(r#"{"pull_request":{"head":{"repo":LARGE}}}"#));
     }
 
     #[test]

@@ -72,7 +72,7 @@ pub async fn show(
 fn origin(source: &Source, received: Option<i64>, period: Period) -> Markup {
     html! { div.origin {
         a href=(format!("/sources/{}", encode(&source.name))) { (source.name) }
-        " " span.faint { (provider(source)) }
+        @if !provider(source).eq_ignore_ascii_case(&source.name) { " " span.faint { (provider(source)) } }
         @if source.paused || source.status != SourceStatus::Active { " " (short(source)) }
         small { @match source.last_received_at {
             Some(at) => {
@@ -107,7 +107,9 @@ fn destinations(context: &RequestContext, source: &Source, rows: &[Row]) -> Mark
         } } @else if rows.is_empty() { li.none {
             div.faint { "No subscription" }
             @if context.caller.is_admin() { div {
-                a href=(format!("/push?new=1&source={name}")) { "Add one" span.sr { " for " (source.name) } }
+                a href=(format!("/push?new=1&source={name}")) {
+                    "New subscription" span.sr { " for " (source.name) }
+                }
             } }
         } }
     } }

@@ -55,7 +55,8 @@ pub fn event_summary(push: &PushState) -> Markup {
         (_, _, 2..) => return html! { (sign(Tone::Good)) " Delivered to " (push.delivered) " subscriptions" },
         (_, _, 1) => return html! { (sign(Tone::Good)) " Delivered" },
         _ if push.cancelled > 0 => return html! { (sign(Tone::Idle)) " Cancelled" },
-        _ => return html! { span.faint { "No matching subscription" } },
+        // No subscription has it. A listener may have, but the relay does not record that.
+        _ => return html! { span.faint { "Stored for listeners" } },
     };
     // Narrow screens leave out the word, as the sign says the same.
     html! {
@@ -181,7 +182,7 @@ mod tests {
             text_in(PushState { delivered: 2, ..PushState::default() }),
             "✓ Delivered to 2 subscriptions"
         );
-        assert_eq!(text_in(PushState::default()), "No matching subscription");
+        assert_eq!(text_in(PushState::default()), "Stored for listeners");
     }
 
     #[test]

@@ -10,7 +10,7 @@ use crate::push::explain::cause;
 use crate::push::filter::{self, DEFAULT_EVENTS};
 use crate::push::store;
 use crate::push::store::deliveries::DeliveryFilter;
-use crate::sources::series::{self, Summary};
+use crate::sources::series::{self, Aggregate};
 use crate::ui::fields::{button, copyable, filter_text};
 use crate::ui::layout::{detail_with, error_note, sentence};
 use crate::ui::links::SUBSCRIPTIONS;
@@ -45,8 +45,8 @@ async fn view(
     let recent = store::deliveries::latency(&db, &subscription.id, &subscription.source).await?;
     let id: &str = &subscription.id;
     let span = series::span(&db, "pending", &[id], period).await?;
-    let pending = series::values(&db, "pending", id, span, Summary::Max).await?;
-    let waiting = series::values(&db, "oldest_due", id, span, Summary::Max).await?;
+    let pending = series::values(&db, "pending", id, span, Aggregate::Max).await?;
+    let waiting = series::values(&db, "oldest_due", id, span, Aggregate::Max).await?;
     let of_subscription = DeliveryFilter {
         subscription: Some((&subscription.id, &subscription.source)),
         limit: RECENT_ROWS,
