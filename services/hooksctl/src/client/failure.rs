@@ -101,7 +101,8 @@ pub fn no_response(endpoint: &Endpoint, kind: NoResponse, cause: &str) -> Comman
         NoResponse::WrongScheme => {
             let scheme = if base.scheme() == "https" { "http" } else { "https" };
             let url = base.as_str().replacen(base.scheme(), scheme, 1);
-            with_commands(&message, &[(&format!("try {scheme}"), &with(&url))])
+            // A service that stops also closes the connection.
+            with_commands(&message, &[(&format!("unless it is restarting, try {scheme}"), &with(&url))])
         }
         NoResponse::Down => {
             with_commands(&message, &[("start it", "hooksctl dev"), ("or use another", &with("https://…"))])
