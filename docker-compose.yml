@@ -58,6 +58,8 @@ services:
     environment:
       POSTGRES_USER: hooks
       POSTGRES_DB: hooks
+      # Indexes on text then stay valid when an image brings another C library.
+      POSTGRES_INITDB_ARGS: --lc-collate=C
       POSTGRES_PASSWORD: ${POSTGRES_PASSWORD:-development-only-postgres}
       # The images' default up to 17. From 18 on the default is another path, outside the volume.
       PGDATA: /var/lib/postgresql/data

@@ -2,6 +2,12 @@
 -- It fills in the installation's role prefix, `hooks` by default. Only these roles may use the schema.
 -- Only ingest and push-workers use partitions of `events` by their names; others use the parent table.
 
+-- Deleting a grant from this file does not take it back. Earlier builds granted these. The file runs as one transaction,
+-- so a service never lacks what is granted again below.
+revoke select on hooks_relay.tokens, hooks_relay.push_subscriptions, hooks_relay.subscription_cursors, hooks_relay.attempts
+    from PREFIX_subscribe;
+revoke update on hooks_relay.system_notices from PREFIX_push_worker;
+
 grant usage on schema hooks_relay to PREFIX_ingest, PREFIX_subscribe, PREFIX_push_worker, PREFIX_inspector, PREFIX_reports;
 grant select on hooks_relay.schema_versions, hooks_relay.source_heads, hooks_relay.event_days,
     hooks_relay.sequence_gaps, hooks_relay.sources, hooks_relay.managed_sources, hooks_relay.source_revision,
@@ -34,10 +40,9 @@ grant execute on function hooks_relay.ensure_events_partition, hooks_relay.raise
     hooks_relay.append_system_event, hooks_relay.publish_scopes
     to PREFIX_ingest;
 
-grant select on hooks_relay.events, hooks_relay.duplicates, hooks_relay.replay_requests, hooks_relay.replay_head,
-    hooks_relay.tokens
+grant select on hooks_relay.events, hooks_relay.duplicates, hooks_relay.replay_requests, hooks_relay.replay_head
     to PREFIX_subscribe;
-grant update (last_used_at) on hooks_relay.tokens to PREFIX_subscribe;
+grant select (id, last_used_at), update (last_used_at) on hooks_relay.tokens to PREFIX_subscribe;
 grant select on hooks_relay.token_rights to PREFIX_subscribe, PREFIX_inspector;
 grant select, insert, update, delete on hooks_relay.listeners to PREFIX_subscribe;
 
@@ -76,16 +81,16 @@ grant select on hooks_relay.subscription_backlog to PREFIX_inspector;
 grant select, update on hooks_relay.subscription_cursors to PREFIX_push_worker;
 grant select, insert, update on hooks_relay.deliveries to PREFIX_push_worker, PREFIX_inspector;
 grant select, insert on hooks_relay.attempts to PREFIX_push_worker;
-grant select, update on hooks_relay.system_notices to PREFIX_push_worker;
+grant select on hooks_relay.system_notices to PREFIX_push_worker;
 grant select on hooks_relay.subscription_definitions, hooks_relay.failing_subscriptions to PREFIX_push_worker;
 grant select, update on hooks_relay.subscription_tests to PREFIX_push_worker;
 grant select, insert on hooks_relay.subscription_tests to PREFIX_inspector;
 grant execute on function hooks_relay.disable_subscription, hooks_relay.append_system_event, hooks_relay.report_incident
     to PREFIX_push_worker;
 grant select, insert, update on hooks_relay.push_subscriptions, hooks_relay.subscription_cursors to PREFIX_inspector;
-grant select on hooks_relay.attempts to PREFIX_inspector, PREFIX_subscribe;
-grant select on hooks_relay.deliveries, hooks_relay.push_subscriptions, hooks_relay.subscription_cursors
-    to PREFIX_subscribe;
+grant select on hooks_relay.attempts to PREFIX_inspector;
+grant select on hooks_relay.deliveries to PREFIX_subscribe;
+grant select (id, name, source) on hooks_relay.push_subscriptions to PREFIX_subscribe;
 grant select, insert on hooks_relay.audit to PREFIX_inspector;
 grant insert on hooks_relay.audit to PREFIX_push_worker;
 

@@ -106,6 +106,28 @@ impl TestDb {
         self.with_idle(sql, async |client| client.query_one(sql, params).await).await
     }
 
+    /// Adds a column to every table and view, and panics if a statement returns it. PostgreSQL fails a prepared statement
+    /// whose result changes, so a running service with such a statement would not survive that migration.
+    pub async fn assert_new_columns_are_ignored(&self, statements: impl IntoIterator<Item = &str>) {
+        let add_columns = "do $$ declare name text; kind text; begin
+            for name, kind in select relname, relkind from pg_class
+                where relnamespace = 'hooks_relay'::regnamespace and relkind in ('r', 'p', 'v') and not relispartition
+            loop
+                execute format(case kind
+                    when 'v' then 'alter view hooks_relay.%1$s rename to old_%1$s;
+                        create view hooks_relay.%1$s as select *, 0 as added_later from hooks_relay.old_%1$s'
+                    else 'alter table hooks_relay.%s add added_later int' end, name);
+            end loop;
+        end $$";
+        let client = self.client().await;
+        client.batch_execute(add_columns).await.expect("new columns");
+        for sql in statements {
+            let prepared = client.prepare(sql).await.unwrap_or_else(|error| panic!("{sql}: {error:?}"));
+            let is_ignored = prepared.columns().iter().all(|column| column.name() != "added_later");
+            assert!(is_ignored, "name the columns instead of `*`: {sql}");
+        }
+    }
+
     async fn with_idle<T>(&self, sql: &str, run: impl AsyncFnOnce(&Client) -> Result<T, Error>) -> T {
         let idle = || self.idle.lock();
         let known = idle().pop().filter(|client| !client.is_closed());

@@ -19,6 +19,7 @@ mod links;
 mod managed_delivery;
 mod managed_sources;
 mod matching;
+mod migrations;
 mod outage;
 mod privacy;
 mod privileges;

@@ -115,6 +115,21 @@ async fn no_role_can_change_the_schema_or_partitions() {
     }
 }
 
+/// This includes trigger functions, because a role can attach them to a temporary table.
+#[tokio::test]
+async fn functions_that_run_as_the_owner_have_a_fixed_search_path_and_are_not_public() {
+    let db = TestDb::create().await;
+    let sql = "select proname::text, coalesce('search_path=pg_catalog, pg_temp' = any(proconfig), false),
+            has_function_privilege('public', oid, 'execute')
+        from pg_proc where pronamespace = 'hooks_relay'::regnamespace and prosecdef";
+    for row in db.query(sql, &[]).await {
+        let (name, has_search_path, is_public): (&str, bool, bool) = (row.get(0), row.get(1), row.get(2));
+        assert!(has_search_path, "{name} needs `set search_path = pg_catalog, pg_temp`");
+        let only_reads = ["count_events", "log_version"].contains(&name);
+        assert!(!is_public || only_reads, "revoke execute on {name} from public");
+    }
+}
+
 /// Only the roles that need secrets and tokens can read them.
 #[tokio::test]
 async fn roles_cannot_read_tables_that_they_do_not_need() {
@@ -128,6 +143,9 @@ async fn roles_cannot_read_tables_that_they_do_not_need() {
         ("push_worker", "listeners"),
         ("push_worker", "log_state"),
         ("subscribe", "audit"),
+        ("subscribe", "attempts"),
+        ("subscribe", "push_subscriptions"),
+        ("subscribe", "tokens"),
         ("subscribe", "source_secrets"),
         ("subscribe", "subscription_definitions"),
         ("inspector", "source_secrets"),

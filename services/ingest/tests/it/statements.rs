@@ -12,9 +12,11 @@ async fn every_statement_prepares_as_the_ingest_role() {
     let db = TestDb::create().await;
     let client = db.client_for("ingest").await;
     client.batch_execute("set search_path = pg_catalog").await.expect("as in the service");
-    for sql in store::STATEMENTS.iter().chain(store::recovery::STATEMENTS) {
+    let statements = store::STATEMENTS.iter().chain(store::recovery::STATEMENTS);
+    for sql in statements.clone() {
         client.prepare(sql.text).await.unwrap_or_else(|error| panic!("{}: {error:?}", sql.name));
     }
+    db.assert_new_columns_are_ignored(statements.map(|sql| sql.text)).await;
 }
 
 #[tokio::test]

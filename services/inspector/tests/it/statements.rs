@@ -13,6 +13,7 @@ async fn every_statement_prepares_as_the_inspectors_role() {
     for sql in hooks_inspector::statements() {
         session.statement(sql).await.unwrap_or_else(|error| panic!("{}: {error:?}", sql.name));
     }
+    db.assert_new_columns_are_ignored(hooks_inspector::statements().into_iter().map(|sql| sql.text)).await;
 }
 
 #[tokio::test]

@@ -42,8 +42,7 @@ pub const DAY_STATEMENTS: &[DaySql] = &[FAN_OUT, FETCH_EVENTS, FETCH_NEW];
 hooks_core::statements! {
     PICK = include_str!("pick.sql");
     WITH_WORK = include_str!("with_work.sql");
-    DEFINITIONS = "select s.* from unnest($1::text[]) as a (id) cross join lateral (select *
-             from hooks_relay.subscription_definitions where id = a.id offset 0) s";
+    DEFINITIONS = include_str!("definitions.sql");
     CLAIM_DUE = include_str!("claim_due.sql");
     RECLAIM = include_str!("reclaim.sql");
     /// Which of the subscriptions $1 are active. Runs after a claim was committed, right before sending (L8).

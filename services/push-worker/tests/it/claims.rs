@@ -20,6 +20,7 @@ async fn every_statement_prepares_for_its_role() {
     for sql in hooks_inspector::push::STATEMENTS {
         operator.statement(*sql).await.unwrap_or_else(|error| panic!("{}: {error:?}", sql.name));
     }
+    rig.db.assert_new_columns_are_ignored(STATEMENTS.iter().map(|sql| sql.text)).await;
 }
 
 #[tokio::test]

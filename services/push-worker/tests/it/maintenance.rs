@@ -85,6 +85,7 @@ async fn every_statement_prepares_on_the_migrated_database() {
     for sql in STATEMENTS {
         connection.statement(*sql).await.unwrap_or_else(|error| panic!("{}: {error:?}", sql.name));
     }
+    db.assert_new_columns_are_ignored(STATEMENTS.iter().map(|sql| sql.text)).await;
 }
 
 #[tokio::test]

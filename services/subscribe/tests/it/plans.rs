@@ -19,6 +19,7 @@ async fn every_statement_can_be_prepared() {
         let prepared = connection.statement(statement).await;
         assert!(prepared.is_ok(), "{}: {}", statement.name, prepared.expect_err("an error"));
     }
+    db.assert_new_columns_are_ignored(statements().iter().map(|sql| sql.text)).await;
     let files = std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/src/store")).expect("the folder");
     let sources = files.flatten().filter(|file| file.path().extension().is_some_and(|end| end == "rs"));
     let text: String =

@@ -1,6 +1,7 @@
 //! Generates the parts of `shared/docs/reference` that concern several programs.
 
 mod environment;
+mod schema;
 mod system_events;
 mod variables;
 

@@ -1,0 +1,63 @@
+//! Generates `schema.md` from the catalog of a migrated database.
+
+use crate::migrations::{self, Migration};
+use hooks_testkit::db::TestDb;
+use hooks_testkit::generated::{assert_section_current, table};
+
+use tokio_postgres::Row;
+
+const RELATIONS: &str = include_str!("schema_relations.sql");
+const FUNCTIONS: &str = "select proname::text as name, pg_get_function_identity_arguments(oid) as arguments, prosecdef,
+        case when has_function_privilege('public', oid, 'execute') then 'all' else array_to_string(array(
+            select grantee::regrole::text collate \"C\" from aclexplode(proacl) where grantee <> proowner order by 1), ', ')
+        end as callers
+    from pg_proc where pronamespace = 'hooks_relay'::regnamespace order by proname";
+
+#[tokio::test]
+async fn schema_reference_is_current() {
+    let db = TestDb::create().await;
+    let client = db.client().await;
+    client.batch_execute("set search_path = hooks_relay; set timezone = 'UTC'").await.expect("settings");
+    let migrations = migrations::all();
+    let relations = client.query(RELATIONS, &[]).await.expect("the relations");
+    let (views, tables): (Vec<_>, Vec<_>) = relations.iter().partition(|row| row.get("is_view"));
+    assert_section_current("schema.md", "tables", &tables.into_iter().map(table_section).collect::<String>());
+
+    let views = views.into_iter().map(|row| {
+        let (name, grants): (&str, Vec<&str>) = (row.get("name"), row.get("grants"));
+        [
+            format!("`{name}`"),
+            grants.join("; "),
+            defined_in(&migrations, &format!("view hooks_relay.{name} ")),
+        ]
+    });
+    assert_section_current("schema.md", "views", &table(["view", "granted to", "defined in"], views));
+
+    let functions = client.query(FUNCTIONS, &[]).await.expect("the functions");
+    let functions = functions.iter().map(|row| {
+        let (name, arguments): (&str, &str) = (row.get("name"), row.get("arguments"));
+        [
+            format!("`{name}({arguments})`"),
+            if row.get("prosecdef") { "owner" } else { "caller" }.to_owned(),
+            row.get("callers"),
+            defined_in(&migrations, &format!("function hooks_relay.{name}(")),
+        ]
+    });
+    let head = ["function", "runs as", "granted to", "defined in"];
+    assert_section_current("schema.md", "functions", &table(head, functions));
+}
+
+fn table_section(row: &Row) -> String {
+    let parts = ["columns", "rules", "grants"].map(|part| row.get::<_, Vec<&str>>(part).join("\n"));
+    let parts: Vec<_> = parts.into_iter().filter(|part| !part.is_empty()).collect();
+    format!("### {}\n\n```text\n{}\n```\n\n", row.get::<_, &str>("name"), parts.join("\n\n"))
+}
+
+/// A link to the last migration that creates or replaces `object`, such as `view hooks_relay.token_rights `.
+fn defined_in(migrations: &[Migration], object: &str) -> String {
+    let statements = [format!("create {object}"), format!("create or replace {object}")];
+    let found =
+        migrations.iter().rfind(|migration| statements.iter().any(|text| migration.sql.contains(text)));
+    let Migration { version, file, .. } = found.unwrap_or_else(|| panic!("no migration creates {object}"));
+    format!("[{version:04}](../../../migrations/{file})")
+}
