@@ -7,6 +7,7 @@
 #
 # Every secret has a development default; set your own in `.env` (see .env.example). For production, add
 # deploy/docker-compose.production.yml: its services refuse to start with the defaults.
+# To pull a release instead of building, set HOOKS_IMAGE and HOOKS_TAG, and run `docker compose up --no-build`.
 # Building the images needs BuildKit. Works with Compose v2 and 1.29.
 
 x-build: &build
@@ -193,7 +194,7 @@ services:
   # Prints a sign-in link and the first steps once the services are ready.
   welcome:
     image: ${HOOKS_IMAGE:-hooks}-hooksctl:${HOOKS_TAG:-dev}
-    # `migrate` builds this image.
+    # `migrate` builds or pulls this image.
     pull_policy: never
     command: ["open", "--welcome"]
     environment:

@@ -3,7 +3,8 @@
 #   docker build -f deploy/Dockerfile --target ingest -t hooks-ingest .
 #
 # BINARIES selects the programs: `source` compiles them here; `prebuilt` uses those that `.ci/package` copied to
-# target/package, and needs no compiler image. PROFILE is Cargo's: `dist`, or `dev`, which compiles faster and runs slower.
+# target/package, and needs no compiler image; `archive` uses a release's archives, unpacked in target/package/amd64 and
+# arm64. PROFILE is Cargo's: `dist`, or `dev`, which compiles faster and runs slower.
 ARG BINARIES=source
 
 FROM rust:1-bookworm AS source
@@ -13,12 +14,18 @@ ARG PROFILE=dist
 # The cache mounts keep downloaded crates and compiled dependencies for the next build.
 RUN --mount=type=cache,target=/usr/local/cargo/registry --mount=type=cache,target=/src/target \
     cargo build --profile "$PROFILE" --locked \
-    && mkdir /out \
+    && mkdir -p /out/doc \
+    && cp .github/LICENSE-* /out/doc/ \
     && cd "target/$([ "$PROFILE" = dev ] && echo debug || echo "$PROFILE")" \
     && cp hooks-ingest hooks-subscribe hooks-push-worker hooks-inspector hooksctl /out/
 
 FROM scratch AS prebuilt
 COPY target/package/ /out/
+
+FROM scratch AS archive
+ARG TARGETARCH
+COPY target/package/${TARGETARCH}/bin/ /out/
+COPY target/package/${TARGETARCH}/share/doc/hooks/ /out/doc/
 
 FROM ${BINARIES} AS binaries
 
@@ -29,6 +36,7 @@ RUN apt-get update \
     && groupadd --system --gid 10001 hooks \
     && useradd --system --uid 10001 --gid 10001 --home-dir /nonexistent --shell /usr/sbin/nologin hooks \
     && install -d -o 10001 -g 10001 -m 700 /var/lib/hooks/dev /var/lib/hooks/home
+COPY --from=binaries /out/doc/ /usr/share/doc/hooks/
 USER 10001:10001
 WORKDIR /etc/hooks
 ENV HOOKS_CONFIG=/etc/hooks/hooks.yaml HOOKS_LOG_FORMAT=json

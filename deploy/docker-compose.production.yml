@@ -11,7 +11,7 @@ x-production: &production
   TRY_KEY: ""
   HOOKS_TRY_URL: ""
 
-# These images have their own tag, so that production never starts a development build.
+# The default tag differs from that of development, so that production does not start an unoptimised build.
 x-build: &build
   args:
     PROFILE: dist
@@ -33,7 +33,7 @@ services:
       - -csynchronous_commit=on
 
   migrate:
-    image: ${HOOKS_IMAGE:-hooks}-hooksctl:${HOOKS_PRODUCTION_TAG:-production}
+    image: ${HOOKS_IMAGE:-hooks}-hooksctl:${HOOKS_TAG:-production}
     build: *build
     environment:
       <<: *production
@@ -45,7 +45,7 @@ services:
       HOOKS_BOOTSTRAP_TOKEN: ${HOOKS_BOOTSTRAP_TOKEN:?set it in .env}
 
   ingest:
-    image: ${HOOKS_IMAGE:-hooks}-ingest:${HOOKS_PRODUCTION_TAG:-production}
+    image: ${HOOKS_IMAGE:-hooks}-ingest:${HOOKS_TAG:-production}
     build: *build
     environment:
       <<: *production
@@ -58,21 +58,21 @@ services:
     volumes: *config
 
   subscribe:
-    image: ${HOOKS_IMAGE:-hooks}-subscribe:${HOOKS_PRODUCTION_TAG:-production}
+    image: ${HOOKS_IMAGE:-hooks}-subscribe:${HOOKS_TAG:-production}
     build: *build
     environment:
       <<: *production
     volumes: *config
 
   push-worker:
-    image: ${HOOKS_IMAGE:-hooks}-push-worker:${HOOKS_PRODUCTION_TAG:-production}
+    image: ${HOOKS_IMAGE:-hooks}-push-worker:${HOOKS_TAG:-production}
     build: *build
     environment:
       <<: *production
     volumes: *config
 
   inspector:
-    image: ${HOOKS_IMAGE:-hooks}-inspector:${HOOKS_PRODUCTION_TAG:-production}
+    image: ${HOOKS_IMAGE:-hooks}-inspector:${HOOKS_TAG:-production}
     build: *build
     environment:
       <<: *production
@@ -82,12 +82,12 @@ services:
     profiles: [development]
 
   demo:
-    image: ${HOOKS_IMAGE:-hooks}-hooksctl:${HOOKS_PRODUCTION_TAG:-production}
+    image: ${HOOKS_IMAGE:-hooks}-hooksctl:${HOOKS_TAG:-production}
     environment:
       <<: *production
 
   hooksctl:
-    image: ${HOOKS_IMAGE:-hooks}-hooksctl:${HOOKS_PRODUCTION_TAG:-production}
+    image: ${HOOKS_IMAGE:-hooks}-hooksctl:${HOOKS_TAG:-production}
     environment:
       <<: *production
       DEMO_WEBHOOK_SECRET: ${DEMO_WEBHOOK_SECRET:-}

@@ -2,26 +2,31 @@ name: CI
 on:
   push:
     branches: [main]
-    tags: ["v*"]
   pull_request:
+  # For new advisories.
+  schedule:
+    - cron: "17 5 * * 1"
+  # For release.yml.
+  workflow_call:
 permissions:
   contents: read
 concurrency:
-  group: ${{ github.workflow }}-${{ github.ref }}
+  group: ${{ github.workflow }}-${{ github.event_name }}-${{ github.ref }}
   cancel-in-progress: ${{ github.event_name == 'pull_request' }}
 
 jobs:
   # All steps of `.ci/run`, grouped into parallel jobs.
   steps:
+    if: github.event_name != 'schedule'
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     strategy:
       fail-fast: false
       matrix:
         include:
-          - steps: format lint
+          - steps: format workflows dependencies lint
           - steps: tests
-          - steps: programs guides destinations sources download release
+          - steps: programs guides destinations sources download bench release
           - steps: browser api clients
           - steps: containers
     steps:
@@ -34,23 +39,9 @@ jobs:
           key: ${{ matrix.steps }}
       - run: sudo --preserve-env=PATH,HOME,CI .ci/run packages ${{ matrix.steps }}
 
-  release:
-    if: startsWith(github.ref, 'refs/tags/v')
-    needs: steps
-    runs-on: ${{ matrix.system }}
-    timeout-minutes: 60
-    permissions:
-      contents: write
-    strategy:
-      matrix:
-        system: [ubuntu-24.04, ubuntu-24.04-arm]
+  advisories:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 15
     steps:
       - uses: actions/checkout@v4
-      - run: sudo apt-get update && sudo apt-get install -y --no-install-recommends postgresql
-      - run: .ci/release
-      - run: gh release create "$GITHUB_REF_NAME" --verify-tag --generate-notes || true
-        env:
-          GH_TOKEN: ${{ github.token }}
-      - run: gh release upload "$GITHUB_REF_NAME" target/release-archives/*
-        env:
-          GH_TOKEN: ${{ github.token }}
+      - run: .ci/run advisories

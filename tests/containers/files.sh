@@ -23,8 +23,16 @@ HOOKS_SECRET_KEYS=a
 HOOKS_CONFIG_FILE=./deploy/hooks.production.yaml"
 docker compose --env-file .env.example config -q
 docker compose --env-file "$scratch/own.env" "${production[@]}" config -q
-images=$(docker compose --env-file "$scratch/own.env" "${production[@]}" config --images)
-! grep -q ":$tag\$" <<< "$images" || fault "production uses a development image: $images"
+# Prints the images of hooks in a Compose project, with the example's variables and those in $1.
+images() {
+  cat .env.example "$scratch/own.env" - <<< "$1" > "$scratch/images.env"
+  env -u HOOKS_TAG docker compose --env-file "$scratch/images.env" --profile demo --profile tools "${@:2}" config --images | grep -v ^postgres
+}
+found=$(images '' "${production[@]}")
+! grep -qv ':production$' <<< "$found" || fault "production uses a development image: $found"
+released=$'HOOKS_IMAGE=registry.example.com/hooks\nHOOKS_TAG=1.2.3'
+found=$(images "$released" && images "$released" "${production[@]}")
+! grep -qvx 'registry.example.com/hooks-.*:1.2.3' <<< "$found" || fault "an image ignores HOOKS_IMAGE or HOOKS_TAG: $found"
 docker run --rm -v "$PWD:/repository:ro" -v "$scratch/own.env:/own.env:ro" -w /repository "hooks-test-operators:$tag" sh -ec '
 docker-compose --env-file .env.example config -q
 docker-compose --env-file /own.env -f docker-compose.yml -f deploy/docker-compose.production.yml config -q

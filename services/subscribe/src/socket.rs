@@ -43,8 +43,23 @@ impl StreamSocket {
     /// The number of written bytes that the client's kernel has not acknowledged.
     pub fn unsent(&self) -> usize {
         let mut count: libc::c_int = 0;
+        let socket = self.0.as_raw_fd();
+        #[cfg(not(target_os = "macos"))]
         // SAFETY: TIOCOUTQ writes one int to the given address, and `self` keeps the descriptor open.
-        let result = unsafe { libc::ioctl(self.0.as_raw_fd(), libc::TIOCOUTQ, &raw mut count) };
+        let result = unsafe { libc::ioctl(socket, libc::TIOCOUTQ, &raw mut count) };
+        // On macOS, TIOCOUTQ works only for terminals.
+        #[cfg(target_os = "macos")]
+        // SAFETY: SO_NWRITE writes at most `size` bytes to the given address, and `self` keeps the descriptor open.
+        let result = unsafe {
+            let mut size = size_of::<libc::c_int>() as libc::socklen_t;
+            libc::getsockopt(
+                socket,
+                libc::SOL_SOCKET,
+                libc::SO_NWRITE,
+                (&raw mut count).cast(),
+                &raw mut size,
+            )
+        };
         if result == 0 { usize::try_from(count).unwrap_or(0) } else { 0 }
     }
 }

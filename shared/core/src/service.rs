@@ -222,9 +222,14 @@ fn announce(running: &impl Running) {
 /// Raises the soft limit of open file descriptors to the hard limit and returns it. With the usual soft limit of 1024,
 /// a single client with as many idle connections could block all others.
 pub fn raise_descriptors() -> u64 {
-    let limit = getrlimit(Resource::Nofile);
-    let raised = Rlimit { current: limit.maximum, maximum: limit.maximum };
-    let now = if setrlimit(Resource::Nofile, raised).is_ok() { limit.maximum } else { limit.current };
+    /// macOS starts with a soft limit of 256 and no hard limit, but may reject anything above this, its `OPEN_MAX`.
+    const MACOS_OPEN_MAX: u64 = 10_240;
     // None means unlimited.
-    now.unwrap_or(u64::MAX)
+    let Rlimit { current, maximum } = getrlimit(Resource::Nofile);
+    let set = |current| setrlimit(Resource::Nofile, Rlimit { current, maximum });
+    if set(maximum).is_err() && current.is_some_and(|current| current < MACOS_OPEN_MAX) {
+        // If this fails too, the limit stays as it is.
+        let _ = set(Some(MACOS_OPEN_MAX));
+    }
+    getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX)
 }

@@ -128,7 +128,11 @@ async fn summary_names_failing_deliveries_and_rejected_requests() {
     for line in [
         "✓ Configuration   ",
         "! Database        fsync is off",
-        "✓ Services        ingest, subscribe, push-worker, inspector (0.1.0)",
+        concat!(
+            "✓ Services        ingest, subscribe, push-worker, inspector (",
+            env!("CARGO_PKG_VERSION"),
+            ")"
+        ),
         "✓ Stream          ",
         "✓ Deliveries      none failed, none delayed",
         "✓ Requests        none rejected in the last hour",

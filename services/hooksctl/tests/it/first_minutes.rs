@@ -112,9 +112,14 @@ async fn first_commands_fit_into_80_columns() {
     let dev = project.launch(&["dev", "--ports", "0"]).terminal(COLUMNS).start();
     dev.wait_log("Ctrl-C stops", START).await;
     let own = hooks_testkit::process::binary("hooksctl").display().to_string();
-    let first = screen::shown(&dev).replace(&own, "hooksctl");
+    // Text on the right stays in its column, however long the version is.
+    let version = env!("CARGO_PKG_VERSION");
+    let first = screen::shown(&dev).replace(&own, "hooksctl").replace(
+        &format!("hooks {version}"),
+        &format!("{:>1$}", "hooks X.Y.Z", "hooks ".len() + version.len()),
+    );
     let expected = "
-✓ Ready in N s                                      hooks 0.1.0, PostgreSQL VERSION
+✓ Ready in N s                                      hooks X.Y.Z, PostgreSQL VERSION
 
   Open       http://localhost:PORT/enter?code=CODE
              signs you in (works once)
@@ -130,10 +135,11 @@ Ctrl-C stops everything. Your data stays in .hooks/.";
     let (code, help) = screen::run(project.launch(&["--help"])).await;
     assert_eq!((code, help.as_str()), (0, include_str!("first_minutes_help.txt").trim_end()), "\n{help}\n");
     let (code, summary) = screen::run(project.launch(&["doctor"])).await;
+    let summary = summary.replace(version, "X.Y.Z");
     let expected = "
 ✓ Configuration   hooks.yaml, 2 sources
 ✓ Database        PostgreSQL VERSION, clock in step, schema current
-✓ Services        ingest, subscribe, push-worker, inspector (0.1.0)
+✓ Services        ingest, subscribe, push-worker, inspector (X.Y.Z)
 ✓ Stream          demo responds in N ms
 ✓ Deliveries      no push subscriptions
 ✓ Requests        none rejected in the last hour

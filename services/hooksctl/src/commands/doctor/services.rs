@@ -162,7 +162,7 @@ fn same_config(alive: &[&Instance], in_dev: bool) -> Finding {
     }
 }
 
-/// `ingest, subscribe, push-worker, inspector (0.1.0)`
+/// `ingest, subscribe, push-worker, inspector (1.0.0)`
 fn brief(alive: &[&Instance]) -> String {
     let names = ["ingest", "subscribe", "push-worker", "inspector"];
     let running = names.into_iter().filter(|name| alive.iter().any(|instance| instance.service == *name));

@@ -1,0 +1,144 @@
+# A tag publishes a release. Started by hand, this builds and tests the same files and images, but publishes nothing.
+# See "Release" in CONTRIBUTING.md.
+name: Release
+on:
+  push:
+    tags: ["v*"]
+  workflow_dispatch:
+permissions:
+  contents: read
+
+jobs:
+  prepare:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 15
+    outputs:
+      version: ${{ steps.names.outputs.version }}
+      image: ${{ steps.names.outputs.image }}
+    steps:
+      - uses: actions/checkout@v4
+      - if: github.event_name == 'push'
+        run: .ci/release check "$GITHUB_REF_NAME"
+      - id: names
+        # The repository's own space in GitHub's registry, which accepts only lower case.
+        run: |
+          {
+            echo "version=$(.ci/release version)"
+            echo "image=ghcr.io/${GITHUB_REPOSITORY,,}"
+          } >> "$GITHUB_OUTPUT"
+      - run: rustup update stable --no-self-update && rustup default stable
+      - run: .ci/release notices
+      - uses: actions/upload-artifact@v4
+        with:
+          name: notices
+          path: target/notices
+
+  ci:
+    if: github.event_name == 'push'
+    needs: prepare
+    uses: ./.github/workflows/ci.yml
+
+  archives:
+    needs: prepare
+    runs-on: ${{ matrix.system }}
+    timeout-minutes: 90
+    strategy:
+      fail-fast: false
+      matrix:
+        system: [ubuntu-24.04, ubuntu-24.04-arm, macos-15-intel, macos-15]
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/download-artifact@v4
+        with:
+          name: notices
+          path: target/notices
+      - run: rustup update stable --no-self-update && rustup default stable
+      # Programs need the glibc that they were built with. AlmaLinux 9 has 2.34, so they also run on RHEL 9, Amazon
+      # Linux 2023, Ubuntu 22.04 and Debian 12.
+      - name: Build for Linux
+        if: runner.os == 'Linux'
+        run: |
+          docker run --rm --volume "$PWD:/src" --workdir /src --volume "$(rustc --print sysroot):/rust:ro" \
+            --env HOOKS_COMMIT="${GITHUB_SHA::10}" almalinux:9 \
+            sh -ec 'dnf install --assumeyes gcc; PATH=/rust/bin:$PATH cargo build --locked --profile dist'
+          sudo apt-get update
+          sudo apt-get install --yes --no-install-recommends postgresql
+      - name: Build for macOS
+        if: runner.os == 'macOS'
+        run: |
+          cargo build --locked --profile dist
+          brew install postgresql@17
+      - name: Pack, install and try the archive
+        run: |
+          .ci/release archive dist
+          .ci/release assemble "file://$PWD/target/publish"
+          .ci/release try
+      - uses: actions/upload-artifact@v4
+        with:
+          name: archive-${{ matrix.system }}
+          path: target/publish/*.tar.gz
+
+  publish:
+    needs: [prepare, ci, archives]
+    # A run that was started by hand skips `ci`.
+    if: ${{ !cancelled() && needs.archives.result == 'success' && (needs.ci.result == 'success' || github.event_name != 'push') }}
+    runs-on: ubuntu-24.04
+    timeout-minutes: 45
+    permissions:
+      contents: write
+      packages: write
+    env:
+      VERSION: ${{ needs.prepare.outputs.version }}
+      IMAGE: ${{ needs.prepare.outputs.image }}
+      REPOSITORY: ${{ github.server_url }}/${{ github.repository }}
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - uses: actions/download-artifact@v4
+        with:
+          name: notices
+          path: target/notices
+      - uses: actions/download-artifact@v4
+        with:
+          pattern: archive-*
+          merge-multiple: true
+          path: target/publish
+      - run: |
+          .ci/release assemble "$REPOSITORY/releases/download/v$VERSION"
+          .ci/release notes "$REPOSITORY" "$IMAGE" | tee "$GITHUB_STEP_SUMMARY" > target/notes.md
+
+      - name: Unpack the programs for the images
+        run: |
+          for pair in x86_64:amd64 aarch64:arm64; do
+            folder=target/package/${pair#*:}
+            mkdir -p "$folder"
+            tar -xzf "target/publish/hooks-$VERSION-${pair%:*}-unknown-linux-gnu.tar.gz" -C "$folder" --strip-components 1
+          done
+      - uses: docker/setup-qemu-action@v3
+      - uses: docker/setup-buildx-action@v3
+      - if: github.event_name == 'push'
+        run: docker login "${IMAGE%%/*}" --username "$GITHUB_ACTOR" --password-stdin <<< "$TOKEN"
+        env:
+          TOKEN: ${{ github.token }}
+      - name: Build the images, and push them for a tag
+        run: |
+          for name in ingest subscribe push-worker inspector hooksctl; do
+            docker buildx build --file deploy/Dockerfile --target "$name" --build-arg BINARIES=archive \
+              --platform linux/amd64,linux/arm64 --sbom=true --tag "$IMAGE-$name:$VERSION" \
+              --label "org.opencontainers.image.source=$REPOSITORY" \
+              --label "org.opencontainers.image.version=$VERSION" \
+              --label "org.opencontainers.image.revision=$GITHUB_SHA" \
+              --output "type=image,push=$PUSH" .
+          done
+        env:
+          PUSH: ${{ github.event_name == 'push' }}
+
+      # Last, so that a release never names images that do not exist.
+      - if: github.event_name == 'push'
+        run: |
+          gh release create "v$VERSION" --verify-tag --title "hooks $VERSION" --notes-file target/notes.md \
+            --prerelease="$PRERELEASE" target/publish/*
+        env:
+          GH_TOKEN: ${{ github.token }}
+          PRERELEASE: ${{ contains(needs.prepare.outputs.version, '-') }}
