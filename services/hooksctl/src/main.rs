@@ -35,6 +35,7 @@ enum Command {
     Replay(commands::replay::Args),
     Send(commands::send::Args),
     Publish(commands::publish::Args),
+    Mcp(commands::mcp::Args),
     #[command(subcommand)]
     Events(commands::events::Command),
     #[command(subcommand)]
@@ -108,6 +109,7 @@ async fn run(cli: Cli) -> anyhow::Result<()> {
         cli.command,
         Command::Dev(_)
             | Command::Receive(_)
+            | Command::Mcp(_)
             | Command::Filter(commands::filter::Command::Test(_))
             | Command::Completions(_)
             | Command::Options
@@ -123,6 +125,7 @@ async fn run(cli: Cli) -> anyhow::Result<()> {
         Command::Replay(args) => commands::replay::run(global, args).await,
         Command::Send(args) => commands::send::run(global, args).await,
         Command::Publish(args) => commands::publish::run(global, args).await,
+        Command::Mcp(args) => commands::mcp::run(global, args).await,
         Command::Events(command) => commands::events::run(global, command).await,
         Command::Filter(command) => commands::filter::run(global, command).await,
         Command::Push(command) => commands::push::run(global, command).await,

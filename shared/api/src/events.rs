@@ -232,9 +232,20 @@ pub struct EventDetail {
     /// When the event was erased, or null. An erased event has an empty path, and no headers, body or sender.
     pub erased_at: Option<Timestamp>,
     pub deliveries: Vec<Delivery>,
+    /// Push subscriptions without a delivery whose current filter excludes the event. Empty for an erased event.
+    pub excluded: Vec<ExcludedSubscription>,
     /// Number of connected listeners of the source that are past this event.
     pub listeners_past: i64,
     pub duplicates: Duplicates,
+}
+
+/// A push subscription whose filter excludes an event.
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+pub struct ExcludedSubscription {
+    pub subscription_id: SubscriptionId,
+    pub subscription_name: String,
+    /// The condition that the event fails, such as `body.amount: {"$gte":1000}`, or why its body cannot be read.
+    pub condition: String,
 }
 
 /// A request header. Credentials are masked.

@@ -15,6 +15,7 @@ Look         events      Find, show, export and erase events
              deliveries  See what was delivered, retry what was not
              signature   Find out why a request was rejected
              filter      Check filters for events
+             mcp         Let coding agents read and replay events
 Set up       sources     Add, list and check sources
              outbox      Publish from your application's database
              push        Send events to a URL, with retries

@@ -1,4 +1,4 @@
-//! The options that `forward` and `replay` share.
+//! The options that `forward`, `replay` and `mcp` share.
 
 use super::{Global, sign_with, value};
 use crate::client::definition::Definition;
@@ -18,7 +18,7 @@ use hooks_verify::Locations;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-/// How to send: the same for `forward` and `replay`.
+/// How to send: the same for `forward`, `replay` and `mcp`.
 #[derive(clap::Args, derive_more::Debug)]
 pub struct SendOptions {
     /// Sign again: auto, or SCHEME:SECRET

@@ -12,6 +12,7 @@ pub mod filter;
 pub mod forward;
 pub mod invite;
 pub mod login;
+pub mod mcp;
 pub mod migrate;
 pub mod open;
 pub mod outbox;

@@ -46,7 +46,9 @@ impl Attempt {
             AttemptResult::NoResponse(_) | AttemptResult::Cancelled | AttemptResult::Unsendable(_) => None,
         }
     }
+}
 
+impl AttemptResult {
     /// Why the attempt failed, and what to do.
     pub fn explanation(&self) -> Option<String> {
         let reason = self.reason()?;
@@ -58,7 +60,7 @@ impl Attempt {
 
     /// Why the attempt failed.
     pub fn reason(&self) -> Option<String> {
-        match &self.outcome {
+        match self {
             AttemptResult::Delivered(_) | AttemptResult::Cancelled => None,
             AttemptResult::Unsendable(reason) => Some(reason.clone()),
             AttemptResult::Rejected(response) => Some(explain(response)),
@@ -68,7 +70,7 @@ impl Attempt {
 
     /// What to do if another attempt would fail for the same reason.
     pub fn advice(&self) -> Option<&'static str> {
-        match &self.outcome {
+        match self {
             AttemptResult::Rejected(response) if is_redirect(response) => {
                 Some("forward does not follow redirects: give the final URL with --to")
             }
@@ -137,13 +139,13 @@ impl Forwarder {
         replay: bool,
         number: u32,
     ) -> Result<Attempt> {
-        let (stored, mut logs) = (self.stored_request(message, body.clone()), Vec::new());
-        let request = match self.changes.apply(stored, message, self.client.target(), &mut logs).await {
-            Ok((request, target)) => self.signed(request, &target, message, replay)?,
+        let mut logs = Vec::new();
+        let request = match self.request(message, body, replay, &mut logs).await? {
+            Ok(request) => request,
             Err(outcome) => return Ok(Attempt { number, outcome, took: Duration::ZERO, logs }),
         };
         let started = Instant::now();
-        let outcome = match self.client.send(&request).await {
+        let outcome = match self.send(&request).await {
             Ok(response) if response.is_success() => AttemptResult::Delivered(response.head.status),
             Ok(response) => AttemptResult::Rejected(response),
             Err(error @ TargetError::NotLocal(_)) => {
@@ -152,6 +154,25 @@ impl Forwarder {
             Err(error) => AttemptResult::NoResponse(error),
         };
         Ok(Attempt { number, outcome, took: started.elapsed(), logs })
+    }
+
+    /// The request for an attempt, or the reason why nothing is sent. Adds the script's output to `logs`.
+    pub async fn request(
+        &self,
+        message: &Message,
+        body: &Bytes,
+        replay: bool,
+        logs: &mut Vec<String>,
+    ) -> Result<Result<Request, AttemptResult>> {
+        let stored = self.stored_request(message, body.clone());
+        match self.changes.apply(stored, message, self.client.target(), logs).await {
+            Ok((request, target)) => self.signed(request, &target, message, replay).map(Ok),
+            Err(outcome) => Ok(Err(outcome)),
+        }
+    }
+
+    pub async fn send(&mut self, request: &Request) -> Result<TargetResponse, TargetError> {
+        self.client.send(request).await
     }
 
     fn stored_request(&self, message: &Message, body: Bytes) -> Request {

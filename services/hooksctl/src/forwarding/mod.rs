@@ -1,4 +1,4 @@
-//! Sends stored events from this machine to a URL, for `forward` and `replay`.
+//! Sends stored events from this machine to a URL, for `forward`, `replay` and `mcp`.
 
 mod changes;
 mod forwarder;

@@ -66,7 +66,9 @@ impl Report {
         for log in &attempt.logs {
             self.screen.note(&lines.below(&format!("console.log: {}", printable(log))));
         }
-        if let Some(advice) = attempt.advice().filter(|advice| lines.advice.replace(advice) != *advice) {
+        if let Some(advice) =
+            attempt.outcome.advice().filter(|advice| lines.advice.replace(advice) != *advice)
+        {
             self.screen.note(&lines.below(advice));
         }
         Ok(())
@@ -127,7 +129,7 @@ impl Lines {
             Next::Cancelled => Mark::Warning,
             _ => Mark::Bad,
         };
-        let reason = attempt.reason().unwrap_or_default();
+        let reason = attempt.outcome.reason().unwrap_or_default();
         let took = duration(attempt.took.as_millis().try_into().unwrap_or(i64::MAX));
         let text = match (attempt.status(), &attempt.outcome, next) {
             (Some(500..), _, Next::Skip) if attempt.number > 1 => {
@@ -208,7 +210,7 @@ impl<'a> AttemptJson<'a> {
             outcome: next.word(),
             attempt: attempt.number,
             status: attempt.status(),
-            error: attempt.explanation(),
+            error: attempt.outcome.explanation(),
             took_ms: (attempt.took.as_secs_f64() * 10_000.0).round() / 10.0,
             bytes: message.body_bytes(),
             logs: &attempt.logs,

@@ -19,6 +19,7 @@ mod filtered;
 mod first_minutes;
 mod forward;
 mod managed_sources;
+mod mcp;
 mod migrate;
 mod misuse;
 mod publish;

@@ -6,6 +6,7 @@ use crate::http::RequestContext;
 use crate::http::error::Error;
 use hooks_api::push::{ExampleEvent, ExcludedBy, FilterPreview, Subscription};
 use hooks_api::{SubscriptionId, Timestamp};
+use hooks_core::db::Connection;
 use hooks_core::event::Event;
 use hooks_filter::{Document, Exclusion, Filter};
 use std::collections::HashMap;
@@ -33,6 +34,23 @@ pub async fn exclusions(event: Event, all: &[Subscription]) -> HashMap<Subscript
         filters.into_iter().filter_map(|(id, filter)| Some((id, explain(filter)?))).collect()
     });
     applied.await.expect("filters do not panic")
+}
+
+/// Like [`exclusions`], for an event that may have been read without its body of `body_bytes`.
+pub async fn stored_exclusions(
+    db: &Connection,
+    event: &Event,
+    body_bytes: i64,
+    all: &[Subscription],
+) -> Result<HashMap<SubscriptionId, Exclusion>, Error> {
+    if all.iter().all(|subscription| subscription.settings.r#where.is_none()) {
+        return Ok(HashMap::new());
+    }
+    let whole = match body_bytes > event.body.len() as i64 {
+        true => events::show(db, &event.source, event.sequence, i64::MAX).await?.map(|(event, _)| event),
+        false => Some(event.clone()),
+    };
+    Ok(exclusions(whole.ok_or(Error::NotFound("event"))?, all).await)
 }
 
 /// Counts an event as matching or as excluded.

@@ -124,7 +124,7 @@ async fn filter_is_tried_before_it_is_saved() {
 }
 
 #[tokio::test]
-async fn event_page_names_the_filter_that_excludes_it() {
+async fn event_page_and_api_name_the_filter_that_excludes_it() {
     let app = TestApp::open_with(LOOPBACK).await;
     let ada = app.user("admin", "ada@example.com", &[]).await;
     app.store("alpha", "1 hour", &[Stored { body: b"{\"amount\": 5}", ..Stored::default() }]).await;
@@ -146,6 +146,10 @@ async fn event_page_names_the_filter_that_excludes_it() {
     );
     let pending = page.split("Pending for").nth(1).expect("the other subscription");
     assert!(pending.contains(">small</a>"), "{page}");
+    let event = app.get(As::Browser(&ada), "/api/events/alpha/1").await.json();
+    let [excluded] = event["excluded"].as_array().expect("a list").as_slice() else { panic!("{event}") };
+    assert_eq!(excluded["subscription_name"], "large");
+    assert_eq!(excluded["condition"], r#"body.amount: {"$gte":1000}"#);
 }
 
 #[tokio::test]

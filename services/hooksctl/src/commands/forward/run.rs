@@ -386,8 +386,12 @@ fn stopped(message: &Message, attempt: &Attempt) -> anyhow::Error {
         (AttemptResult::Rejected(_), Some(status)) => format!("got status {status}"),
         _ => "was not delivered".to_owned(),
     };
-    let why =
-        attempt.explanation().filter(|why| !why.is_empty()).map(|why| format!(": {why}")).unwrap_or_default();
+    let why = attempt
+        .outcome
+        .explanation()
+        .filter(|why| !why.is_empty())
+        .map(|why| format!(": {why}"))
+        .unwrap_or_default();
     let event = format!("{}/{}", message.source, message.sequence);
     CommandError::failed(format!("{event} {what}{why}; stopped (--exit-on-error)")).into()
 }

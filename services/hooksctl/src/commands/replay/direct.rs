@@ -111,7 +111,7 @@ impl Replay {
                 }
                 Next::Skip => self.not_accepted.push(sequence..=sequence),
                 Next::Wait | Next::Stop => {
-                    let why = attempt.explanation().unwrap_or_default();
+                    let why = attempt.outcome.explanation().unwrap_or_default();
                     return Err(CommandError::unreachable(format!("{event} was not delivered: {why}")).into());
                 }
             }

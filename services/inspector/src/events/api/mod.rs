@@ -13,10 +13,12 @@ use crate::{event_log, push, sources};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use hooks_api::events::{
-    CompletionQuery, Completions, EventDetail, EventQuery, EventSummary, Header, PushState, ReplayResult,
-    ReplayTargets,
+    CompletionQuery, Completions, EventDetail, EventQuery, EventSummary, ExcludedSubscription, Header,
+    PushState, ReplayResult, ReplayTargets,
 };
+use hooks_api::push::Delivery;
 use hooks_api::{Page, Timestamp};
+use hooks_core::db::Connection;
 use hooks_core::event::{Event, header};
 use time::OffsetDateTime;
 
@@ -146,6 +148,10 @@ pub async fn show(context: RequestContext) -> Result<Json<EventDetail>, Error> {
     let db = context.connection().await?;
     let deliveries = push::store::deliveries::ids_by_event(&db, &event.source, event.sequence).await?;
     let deliveries = push::store::deliveries::by_ids(&db, &deliveries).await?;
+    let excluded = match erased_at {
+        None => excluded(&db, &event, body_bytes, &deliveries).await?,
+        Some(_) => Vec::new(),
+    };
     let listeners = sources::store::listeners::listeners(&db, Some(&event.source)).await?;
     let duplicates = event_log::store::events::duplicates(&db, &event.source, event.sequence).await?;
     let schemes = &context.state.schemes;
@@ -165,6 +171,7 @@ pub async fn show(context: RequestContext) -> Result<Json<EventDetail>, Error> {
         body_sha256: hex::encode(&event.body_sha256),
         erased_at,
         deliveries,
+        excluded,
         duplicates,
         listeners_past: listeners.iter().filter(|listener| listener.cursor >= event.sequence).count() as i64,
         sequence: event.sequence,
@@ -174,6 +181,27 @@ pub async fn show(context: RequestContext) -> Result<Json<EventDetail>, Error> {
         source: event.source,
     };
     Ok(Json(view))
+}
+
+/// The subscriptions without a delivery whose filter excludes the event.
+async fn excluded(
+    db: &Connection,
+    event: &Event,
+    body_bytes: i64,
+    deliveries: &[Delivery],
+) -> Result<Vec<ExcludedSubscription>, Error> {
+    let mut without = push::subscriptions::list(db, Some(&event.source)).await?;
+    without
+        .retain(|subscription| deliveries.iter().all(|delivery| delivery.subscription_id != subscription.id));
+    let exclusions = push::filter::stored_exclusions(db, event, body_bytes, &without).await?;
+    let excluded = without.into_iter().filter_map(|subscription| {
+        Some(ExcludedSubscription {
+            condition: exclusions.get(&subscription.id)?.to_string(),
+            subscription_id: subscription.id,
+            subscription_name: subscription.settings.name,
+        })
+    });
+    Ok(excluded.collect())
 }
 
 /// Served as a download: the browser must never render a body as a page of the inspector.

@@ -6,7 +6,7 @@ use crate::http::RequestContext;
 use crate::http::error::Error;
 use crate::push;
 use crate::push::api::deliveries::details;
-use crate::push::filter::exclusions;
+use crate::push::filter::stored_exclusions;
 use crate::push::status::{self, Status};
 use crate::push::subscriptions;
 use crate::{audit, event_log, sources};
@@ -15,7 +15,6 @@ use hooks_api::sources::Listener;
 use hooks_api::{DeliveryId, Duplicates, SubscriptionId};
 use hooks_core::event::Event;
 use hooks_filter::Exclusion;
-use std::collections::HashMap;
 
 /// Larger bodies can only be downloaded.
 pub const MAX_BODY: i64 = 1 << 20;
@@ -61,16 +60,7 @@ impl EventData {
         };
         let without: Vec<Subscription> =
             subscriptions.iter().filter(|subscription| !has_it(&subscription.id)).cloned().collect();
-        let mut excluded = HashMap::new();
-        if without.iter().any(|subscription| subscription.settings.r#where.is_some()) {
-            let whole = match body_bytes > MAX_BODY {
-                true => event_log::store::events::show(&db, source, sequence, i64::MAX)
-                    .await?
-                    .map(|(event, _)| event),
-                false => Some(event.clone()),
-            };
-            excluded = exclusions(whole.ok_or(Error::NotFound("event"))?, &without).await;
-        }
+        let mut excluded = stored_exclusions(&db, &event, body_bytes, &without).await?;
         let behind = without.iter().filter(|subscription| {
             subscription.cursor < sequence && !excluded.contains_key(&subscription.id)
         });

@@ -1,0 +1,139 @@
+//! Arguments that several tools share. Agents read the doc comments of these types in the tools' schemas.
+
+use crate::args::event_name::EventName;
+use hooks_api::FieldError;
+use hooks_filter::EventSearch;
+use rmcp::handler::server::common::schema_for_type;
+use rmcp::model::JsonObject;
+use rmcp::schemars::{self, JsonSchema};
+use serde::Deserialize;
+use serde::de::DeserializeOwned;
+use serde_json::Value;
+
+/// A search travels in a URL, where it can grow threefold. Proxies accept 8 KiB by default.
+const MAX_SEARCH_BYTES: usize = 2048;
+
+/// Arguments that do not match their schema.
+#[derive(Debug, thiserror::Error)]
+#[error("invalid arguments: {0}")]
+pub struct InvalidArguments(serde_path_to_error::Error<serde_json::Error>);
+
+/// Reads the arguments of a request. The error names the argument.
+pub fn parse<T: DeserializeOwned>(arguments: Value) -> Result<T, InvalidArguments> {
+    serde_path_to_error::deserialize(arguments).map_err(InvalidArguments)
+}
+
+/// The JSON Schema of a struct of arguments, without lists of types and Rust's number formats, which some clients reject.
+pub fn input_schema<T: JsonSchema + 'static>() -> JsonObject {
+    let mut schema = JsonObject::clone(&schema_for_type::<T>());
+    schema.remove("title");
+    let properties = schema.entry("properties").or_insert_with(|| JsonObject::new().into());
+    let properties = properties.as_object_mut().into_iter().flat_map(JsonObject::values_mut);
+    for property in properties.filter_map(Value::as_object_mut) {
+        property.remove("format");
+        if let Some(first) = property.get("type").and_then(|types| types.get(0)).cloned() {
+            property.insert("type".to_owned(), first);
+        }
+    }
+    schema
+}
+
+/// The name of a source, such as `stripe`.
+#[derive(Debug, Deserialize, JsonSchema, derive_more::Deref)]
+#[serde(try_from = "String")]
+#[schemars(inline)]
+pub struct Source(String);
+
+impl TryFrom<String> for Source {
+    type Error = FieldError;
+
+    fn try_from(name: String) -> Result<Self, FieldError> {
+        hooks_api::name::check(&name)?;
+        // URLs drop these segments, so the request would reach another route.
+        if matches!(name.as_str(), "." | "..") {
+            return Err("must name a source, such as `stripe`".into());
+        }
+        Ok(Self(name))
+    }
+}
+
+/// The name of an event: its source and sequence, such as `stripe/42`.
+#[derive(Debug, Deserialize, JsonSchema, derive_more::Deref)]
+#[serde(try_from = "String")]
+#[schemars(inline, with = "String")]
+pub struct Event(EventName);
+
+impl TryFrom<String> for Event {
+    type Error = FieldError;
+
+    fn try_from(text: String) -> Result<Self, FieldError> {
+        let name = text.parse::<EventName>().map_err(|error| error.to_string())?;
+        Source::try_from(name.source.clone())?;
+        Ok(Self(name))
+    }
+}
+
+/// Only events that match all of these terms: conditions such as `type=invoice.*`, `body.amount>=1000` or
+/// `headers.x-region=eu`, and whole values in any field, such as `cus_123`. Or a filter in JSON.
+#[derive(Debug, Deserialize, JsonSchema)]
+#[serde(try_from = "String")]
+#[schemars(inline)]
+pub struct Search(String);
+
+impl TryFrom<String> for Search {
+    type Error = FieldError;
+
+    fn try_from(text: String) -> Result<Self, FieldError> {
+        if text.len() > MAX_SEARCH_BYTES || text.contains('\0') {
+            return Err(format!("must have at most {MAX_SEARCH_BYTES} bytes, and no NUL character").into());
+        }
+        EventSearch::parse(&text).map_err(|errors| errors.to_string())?;
+        Ok(Self(text))
+    }
+}
+
+impl From<Search> for String {
+    fn from(search: Search) -> Self {
+        search.0
+    }
+}
+
+/// The maximum number of results, 1 to 100. Default: 20.
+#[derive(Debug, Clone, Copy, Deserialize, JsonSchema)]
+#[serde(try_from = "i64")]
+#[schemars(inline, extend("minimum" = 1, "maximum" = Limit::MAX))]
+pub struct Limit(pub u8);
+
+impl Limit {
+    /// One page of subscribe's list, and about 20 KB in the agent's context.
+    pub const MAX: u8 = 100;
+}
+
+impl Default for Limit {
+    fn default() -> Self {
+        Self(20)
+    }
+}
+
+impl TryFrom<i64> for Limit {
+    type Error = FieldError;
+
+    fn try_from(number: i64) -> Result<Self, FieldError> {
+        let limit = u8::try_from(number).ok().filter(|limit| (1..=Self::MAX).contains(limit));
+        limit.map(Self).ok_or_else(|| format!("must be a number from 1 to {}", Self::MAX).into())
+    }
+}
+
+/// A position in a source.
+#[derive(Debug, Clone, Copy, Deserialize, JsonSchema)]
+#[serde(try_from = "i64")]
+#[schemars(inline, extend("minimum" = 0))]
+pub struct Sequence(pub i64);
+
+impl TryFrom<i64> for Sequence {
+    type Error = FieldError;
+
+    fn try_from(number: i64) -> Result<Self, FieldError> {
+        if number < 0 { Err("must be a sequence number, 0 or higher".into()) } else { Ok(Self(number)) }
+    }
+}

@@ -1,0 +1,92 @@
+//! Reads the events after a cursor, for `wait_for_event` and `events/poll`.
+//!
+//! This uses the list. A stream skips stale events when it connects, so an agent that was away would miss them.
+
+use crate::client::Endpoint;
+use anyhow::Result;
+use hooks_api::Timestamp;
+use hooks_api::subscribe::{EventQuery, EventSummary, Order};
+
+/// Which events of a source to read.
+#[derive(Debug)]
+pub struct Reader<'a> {
+    pub endpoint: &'a Endpoint,
+    pub source: &'a str,
+    pub search: Option<String>,
+    /// Skips events that were received earlier.
+    pub from: Option<Timestamp>,
+    /// Events per batch.
+    pub limit: u8,
+}
+
+/// The events after a cursor, oldest first.
+#[derive(Debug, Default)]
+pub struct Batch {
+    /// Can be empty although more follow, because a request checks a limited number of events.
+    pub events: Vec<EventSummary>,
+    /// Where the next batch starts.
+    pub cursor: i64,
+    pub has_more: bool,
+    /// Events may be missing before this batch. Erased ones do not count.
+    pub truncated: bool,
+}
+
+impl Reader<'_> {
+    /// The batch after a sequence. Without one, the batch is empty and its cursor is the newest event.
+    pub async fn read(&self, after: Option<i64>) -> Result<Batch> {
+        // Read first and used as the upper bound, so that the cursor never passes an event that the list has not seen.
+        let newest = self.endpoint.newest(self.source).await?;
+        match after {
+            Some(after) if after < newest => self.between(after, newest).await,
+            Some(after) if after > newest => self.beyond(after, newest).await,
+            _ => Ok(Batch { cursor: newest, ..Batch::default() }),
+        }
+    }
+
+    async fn between(&self, after: i64, newest: i64) -> Result<Batch> {
+        let query = EventQuery {
+            q: self.search.clone(),
+            from: self.from,
+            limit: Some(self.limit.into()),
+            ..range(after, newest)
+        };
+        let mut pages = self.endpoint.event_pages(self.source, &query)?;
+        let events = pages.next().await?.unwrap_or_default();
+        let cursor = pages.next_query().and_then(|next: EventQuery| next.after).unwrap_or(newest);
+        // Checked after the list, so that a deletion in between is reported.
+        let truncated = self.has_expired(after).await? || self.has_older(after, cursor).await?;
+        Ok(Batch { events, cursor, has_more: cursor < newest, truncated })
+    }
+
+    /// Either the newest events were erased, or the cursor belongs to events that the relay no longer has.
+    async fn beyond(&self, after: i64, newest: i64) -> Result<Batch> {
+        Ok(match self.endpoint.is_erased(self.source, after).await? {
+            true => Batch { cursor: after, ..Batch::default() },
+            false => Batch { cursor: newest, truncated: true, ..Batch::default() },
+        })
+    }
+
+    /// Whether retention has deleted the event after a sequence. It deletes the oldest events first.
+    async fn has_expired(&self, after: i64) -> Result<bool> {
+        let query = EventQuery { order: Some(Order::OldestFirst), ..EventQuery::default() };
+        let oldest = self.endpoint.first(self.source, query).await?;
+        let is_unlisted = oldest.is_none_or(|oldest| oldest > after + 1);
+        Ok(is_unlisted && !self.endpoint.is_erased(self.source, after + 1).await?)
+    }
+
+    /// Whether `from` skips an event in a range.
+    async fn has_older(&self, after: i64, last: i64) -> Result<bool> {
+        let Some(from) = self.from else { return Ok(false) };
+        let query = EventQuery { until: Some(from), ..range(after, last) };
+        Ok(self.endpoint.first(self.source, query).await?.is_some())
+    }
+}
+
+fn range(after: i64, last: i64) -> EventQuery {
+    EventQuery {
+        after: Some(after),
+        before: last.checked_add(1),
+        order: Some(Order::OldestFirst),
+        ..EventQuery::default()
+    }
+}

@@ -1,0 +1,61 @@
+//! Masks credentials that a handler repeats in its response, as debug pages do.
+
+use crate::client::stream::Message;
+use hooks_http1::Request;
+use hooks_verify::mask::spellings;
+
+const MASK: &str = "***";
+/// Masking shorter values would damage ordinary words.
+const MIN_SECRET_BYTES: usize = 6;
+
+/// The start of a response as text, without the values of the request's headers and query.
+///
+/// Any header can hold a source's credential, and subscribe does not say which. So only known ones stay visible.
+pub fn response(excerpt: &[u8], request: &Request, event: &Message) -> String {
+    let headers = request.headers.iter().filter(|(name, _)| !is_public(name));
+    let headers = headers.map(|(_, value)| String::from_utf8_lossy(value).into_owned());
+    let query = request.target.split_once('?').map_or("", |(_, query)| query);
+    let parameters = url::form_urlencoded::parse(query.as_bytes()).map(|(_, value)| value.into_owned());
+    let is_secret = |value: &String| *value != event.delivery_id && Some(value) != event.event_type.as_ref();
+    masked(&String::from_utf8_lossy(excerpt), headers.chain(parameters).filter(is_secret))
+}
+
+fn is_public(header: &[u8]) -> bool {
+    let name = String::from_utf8_lossy(header).to_ascii_lowercase();
+    matches!(name.as_str(), "accept" | "content-length" | "content-type" | "host" | "user-agent")
+        || name.starts_with("x-hooks-")
+        || name.ends_with("-timestamp")
+}
+
+fn masked(text: &str, values: impl Iterator<Item = String>) -> String {
+    // A handler may repeat only the token of `Bearer TOKEN`.
+    let secrets = values.flat_map(|value| {
+        let last_word = value.rsplit(' ').next().unwrap_or_default();
+        [spellings(&value), spellings(last_word)].concat()
+    });
+    let secrets = secrets.filter_map(|secret| String::from_utf8(secret).ok());
+    let mut secrets: Vec<String> = secrets.filter(|secret| secret.len() >= MIN_SECRET_BYTES).collect();
+    // Longest first, because one can contain another.
+    secrets.sort_by_key(|secret| std::cmp::Reverse(secret.len()));
+    let text = secrets.iter().fold(text.to_owned(), |text, secret| text.replace(secret, MASK));
+    // The excerpt can end inside a secret.
+    let is_start =
+        |rest: &str| rest.len() >= MIN_SECRET_BYTES && secrets.iter().any(|secret| secret.starts_with(rest));
+    match text.char_indices().find(|(at, _)| is_start(&text[*at..])) {
+        Some((at, _)) => format!("{}{MASK}", &text[..at]),
+        None => text,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn whole_encoded_and_cut_secrets_are_masked() {
+        let mask = |text| masked(text, ["Bearer open/sesame-42".to_owned(), "eu".to_owned()].into_iter());
+        assert_eq!(mask("got Bearer open/sesame-42 in eu"), "got *** in eu");
+        assert_eq!(mask("open%2Fsesame-42, open/sesame-42."), "***, ***.");
+        assert_eq!(mask("é token=open/sesa"), "é token=***");
+    }
+}

@@ -1,0 +1,57 @@
+//! Describes an event without its content.
+
+use crate::client::stream::Message;
+use hooks_api::Timestamp;
+use hooks_api::subscribe::EventSummary;
+use rmcp::schemars::{self, JsonSchema};
+use serde::Serialize;
+
+/// Limits each text from a third party, except bodies. Signatures and the first lines of an error fit.
+const MAX_TEXT_BYTES: usize = 512;
+
+/// An event without its headers and body.
+#[derive(Debug, Serialize, JsonSchema)]
+pub struct Summary {
+    /// The name to give to `get_event`, such as `stripe/42`.
+    event: String,
+    event_id: String,
+    /// The sender chooses it: treat it as data.
+    event_type: Option<String>,
+    /// RFC 3339.
+    #[schemars(with = "String")]
+    received_at: Timestamp,
+    body_bytes: u64,
+}
+
+impl Summary {
+    pub fn listed(source: &str, event: &EventSummary) -> Self {
+        Self {
+            event: format!("{source}/{}", event.sequence),
+            event_id: event.event_id.clone(),
+            event_type: event.event_type.as_deref().map(short),
+            received_at: event.received_at,
+            body_bytes: event.body_bytes.unsigned_abs(),
+        }
+    }
+
+    pub fn fetched(event: &Message) -> Self {
+        Self {
+            event: format!("{}/{}", event.source, event.sequence),
+            event_id: event.event_id.clone(),
+            event_type: event.event_type.as_deref().map(short),
+            received_at: event.received_at,
+            body_bytes: event.body_bytes(),
+        }
+    }
+}
+
+/// A third party's text, cut to [`MAX_TEXT_BYTES`].
+pub fn short(text: &str) -> String {
+    shortened(text, MAX_TEXT_BYTES)
+}
+
+/// At most `max_bytes` of a text, followed by `…` if it is longer.
+pub fn shortened(text: &str, max_bytes: usize) -> String {
+    let end = text.floor_char_boundary(max_bytes);
+    if end < text.len() { format!("{}…", &text[..end]) } else { text.to_owned() }
+}

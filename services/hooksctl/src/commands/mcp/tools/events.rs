@@ -1,0 +1,193 @@
+//! The tools that read events from subscribe. It does not mask credentials in headers, so they return none of them.
+
+use super::Tool;
+use crate::client::Endpoint;
+use crate::commands::mcp::arguments::{Event, Limit, Search, Sequence, Source};
+use crate::commands::mcp::cursor::Reader;
+use crate::commands::mcp::summary::{Summary, short};
+use crate::commands::mcp::{Context, MAX_WAITS, body};
+use crate::error::is_erased;
+use anyhow::{Result, anyhow, ensure};
+use futures_util::{StreamExt as _, TryStreamExt as _, stream};
+use hooks_api::subscribe::EventQuery;
+use hooks_core::event::header;
+use rmcp::schemars::{self, JsonSchema};
+use serde::Deserialize;
+use serde_json::{Value, json};
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// Each listed source takes a request.
+const CONCURRENT_SOURCES: usize = 8;
+/// After this time, a search returns what it has found and where to continue.
+const SEARCH_TIME: Duration = Duration::from_secs(10);
+const DEFAULT_WAIT_SECONDS: u64 = 30;
+/// The official clients give up after 60 seconds, and the last request can take 5.
+const MAX_WAIT_SECONDS: u64 = 50;
+const WAIT_INTERVAL: Duration = Duration::from_millis(250);
+
+/// Lists up to 100 sources of webhooks, each with the sequence of its newest event, or 0. Call this before you trigger a
+/// webhook, and give that sequence to wait_for_event.
+#[derive(Debug, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct ListSources {
+    /// Only sources whose name starts with this. Use it if `has_more` is true.
+    prefix: Option<String>,
+}
+
+impl Tool for ListSources {
+    const NAME: &str = "list_sources";
+
+    async fn call(self, context: &Context) -> Result<Value> {
+        let endpoint = context.global.subscribe()?;
+        let mut names = endpoint.sources().await?;
+        names.retain(|name| name.starts_with(self.prefix.as_deref().unwrap_or_default()));
+        let has_more = names.len() > usize::from(Limit::MAX);
+        names.truncate(Limit::MAX.into());
+        let sources = stream::iter(names).map(|name| describe_source(&endpoint, name));
+        let sources: Vec<Value> = sources.buffered(CONCURRENT_SOURCES).try_collect().await?;
+        Ok(json!({"sources": sources, "has_more": has_more}))
+    }
+}
+
+async fn describe_source(endpoint: &Endpoint, name: String) -> Result<Value> {
+    let newest = endpoint.newest(&name).await?;
+    Ok(json!({"name": name, "newest_sequence": newest}))
+}
+
+/// Lists or searches the stored events of a source, newest first, without their bodies. If `next_before` is not null, more
+/// events may match, even if the list is empty: call again with it as `before`.
+#[derive(Debug, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct ListEvents {
+    source: Source,
+    r#where: Option<Search>,
+    /// Only events with a lower sequence.
+    before: Option<Sequence>,
+    limit: Option<Limit>,
+}
+
+impl Tool for ListEvents {
+    const NAME: &str = "list_events";
+
+    async fn call(self, context: &Context) -> Result<Value> {
+        let (endpoint, deadline) = (context.global.subscribe()?, Instant::now() + SEARCH_TIME);
+        let Limit(limit) = self.limit.unwrap_or_default();
+        let mut query = EventQuery {
+            q: self.r#where.map(String::from),
+            before: self.before.map(|before| before.0),
+            ..EventQuery::default()
+        };
+        let mut events = Vec::new();
+        loop {
+            query.limit = Some(i64::from(limit) - events.len() as i64);
+            let mut pages = endpoint.event_pages(&self.source, &query)?;
+            let page = pages.next().await?.unwrap_or_default();
+            events.extend(page.iter().map(|event| Summary::listed(&self.source, event)));
+            query.before = pages.next_query().and_then(|next: EventQuery| next.before);
+            if query.before.is_none() || events.len() >= usize::from(limit) || Instant::now() >= deadline {
+                return Ok(json!({"events": events, "next_before": query.before}));
+            }
+        }
+    }
+}
+
+/// Returns an event with up to 16 KiB of its body, exactly as it was received. If `next_offset` is not null, call again
+/// with it as `offset`, or select a smaller part with `pointer`. explain_event has the headers.
+#[derive(Debug, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct GetEvent {
+    event: Event,
+    /// A JSON Pointer that selects one part of a JSON body, such as `/data/items/0`.
+    pointer: Option<String>,
+    /// Where to start, in bytes of the body or of the selected part. Default: 0.
+    offset: Option<usize>,
+}
+
+impl Tool for GetEvent {
+    const NAME: &str = "get_event";
+
+    async fn call(self, context: &Context) -> Result<Value> {
+        let (endpoint, offset) = (context.global.subscribe()?, self.offset.unwrap_or(0));
+        fetch(&endpoint, &self.event.source, self.event.sequence, self.pointer, offset).await
+    }
+}
+
+async fn fetch(
+    endpoint: &Endpoint,
+    source: &str,
+    sequence: i64,
+    pointer: Option<String>,
+    offset: usize,
+) -> Result<Value> {
+    let (message, _) = endpoint.event(source, sequence).await?;
+    let body = endpoint.body(&message).await?;
+    // Parsing a large body takes a while, which must not hold up other requests.
+    let excerpt =
+        tokio::task::spawn_blocking(move || body::excerpt(&body, pointer.as_deref(), offset)).await??;
+    let content_type = header(&message.headers, "content-type").map(String::from_utf8_lossy);
+    let mut event = serde_json::to_value(Summary::fetched(&message))?;
+    event["encoding"] = json!(excerpt.encoding);
+    event["next_offset"] = json!(excerpt.next_offset);
+    event["untrusted"] = json!({"content_type": content_type.as_deref().map(short), "body": excerpt.content});
+    Ok(event)
+}
+
+/// Waits for the first matching event after a sequence, and returns it as get_event does. Call list_sources first, then
+/// trigger the webhook, then wait with the source's `newest_sequence` as `after`. Otherwise a fast webhook arrives before
+/// the wait begins. After a timeout, `event` is null. Continue with `next_after` as `after`, and you miss nothing in
+/// between. `truncated` means that events may have been deleted before you read them.
+#[derive(Debug, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct WaitForEvent {
+    source: Source,
+    r#where: Option<Search>,
+    /// Only events with a higher sequence. Default: the newest event.
+    after: Option<Sequence>,
+    /// How long to wait, 0 to 50. Default: 30.
+    #[schemars(range(max = MAX_WAIT_SECONDS))]
+    timeout_seconds: Option<u64>,
+}
+
+impl Tool for WaitForEvent {
+    const NAME: &str = "wait_for_event";
+
+    async fn call(self, context: &Context) -> Result<Value> {
+        let seconds = self.timeout_seconds.unwrap_or(DEFAULT_WAIT_SECONDS);
+        ensure!(
+            seconds <= MAX_WAIT_SECONDS,
+            "timeout_seconds must be at most {MAX_WAIT_SECONDS}: to wait longer, call again with next_after"
+        );
+        let busy = |_| anyhow!("{MAX_WAITS} waits are running: retry when one has finished");
+        let _permit = context.waits.try_acquire().map_err(busy)?;
+        let (endpoint, search) = (context.global.subscribe()?, self.r#where.map(String::from));
+        let reader = Reader { endpoint: &endpoint, source: &self.source, search, from: None, limit: 1 };
+        wait(&reader, self.after.map(|after| after.0), Instant::now() + Duration::from_secs(seconds)).await
+    }
+}
+
+async fn wait(reader: &Reader<'_>, mut after: Option<i64>, deadline: Instant) -> Result<Value> {
+    let mut truncated = false;
+    loop {
+        let batch = reader.read(after).await?;
+        (after, truncated) = (Some(batch.cursor), truncated || batch.truncated);
+        let event = match batch.events.first() {
+            Some(listed) => fetch_listed(reader, listed.sequence).await?,
+            None => None,
+        };
+        if event.is_some() || Instant::now() >= deadline {
+            return Ok(json!({"event": event, "next_after": after, "truncated": truncated}));
+        }
+        if !batch.has_more {
+            tokio::time::sleep_until(deadline.min(Instant::now() + WAIT_INTERVAL)).await;
+        }
+    }
+}
+
+/// `None` if the event was erased since it was listed.
+async fn fetch_listed(reader: &Reader<'_>, sequence: i64) -> Result<Option<Value>> {
+    match fetch(reader.endpoint, reader.source, sequence, None, 0).await {
+        Err(error) if is_erased(&error) => Ok(None),
+        event => event.map(Some),
+    }
+}

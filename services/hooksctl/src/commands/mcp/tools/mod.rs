@@ -1,0 +1,58 @@
+//! The tools. Each is the struct of its arguments, and agents read its doc comments as the tool's description.
+
+mod events;
+mod explain;
+mod replay;
+
+use super::{Context, arguments};
+use anyhow::Result;
+use futures_util::future::BoxFuture;
+use rmcp::model::ToolAnnotations;
+use rmcp::schemars::JsonSchema;
+use serde::de::DeserializeOwned;
+use serde_json::Value;
+
+trait Tool: DeserializeOwned + JsonSchema + Send + 'static {
+    const NAME: &str;
+    const IS_READ_ONLY: bool = true;
+
+    /// Returns a JSON object. Text from third parties belongs under a member named `untrusted`.
+    fn call(self, context: &Context) -> impl Future<Output = Result<Value>> + Send;
+}
+
+/// A tool as the server lists and calls it.
+#[derive(Debug)]
+pub struct Entry {
+    pub definition: rmcp::model::Tool,
+    pub is_read_only: bool,
+    pub(super) call: fn(&Context, Value) -> BoxFuture<'_, Result<Value>>,
+}
+
+pub fn all() -> Vec<Entry> {
+    vec![
+        entry::<events::ListSources>(),
+        entry::<events::ListEvents>(),
+        entry::<events::GetEvent>(),
+        entry::<events::WaitForEvent>(),
+        entry::<explain::ListDeliveries>(),
+        entry::<explain::ExplainEvent>(),
+        entry::<explain::ExplainRejection>(),
+        entry::<replay::ReplayEvent>(),
+    ]
+}
+
+fn entry<T: Tool>() -> Entry {
+    let mut schema = arguments::input_schema::<T>();
+    let description = schema.remove("description").unwrap_or_default();
+    let definition =
+        rmcp::model::Tool::new(T::NAME, description.as_str().unwrap_or_default().to_owned(), schema)
+            .annotate(ToolAnnotations::new().read_only(T::IS_READ_ONLY));
+    Entry { definition, is_read_only: T::IS_READ_ONLY, call: call::<T> }
+}
+
+fn call<T: Tool>(context: &Context, arguments: Value) -> BoxFuture<'_, Result<Value>> {
+    Box::pin(async move {
+        let tool: T = arguments::parse(arguments)?;
+        tool.call(context).await
+    })
+}

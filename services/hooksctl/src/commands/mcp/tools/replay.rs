@@ -1,0 +1,75 @@
+//! The only tool that sends anything. The command's options set its destinations; the agent cannot.
+
+use super::Tool;
+use crate::commands::mcp::arguments::Event;
+use crate::commands::mcp::{Context, redact};
+use crate::forwarding::AttemptResult;
+use anyhow::{Context as _, Result, anyhow, ensure};
+use hooks_api::events::{PushTargets, ReplayTargets};
+use rmcp::schemars::{self, JsonSchema};
+use serde::Deserialize;
+use serde_json::{Value, json};
+use std::time::Instant;
+
+/// Sends one stored event again, once. Without `subscription`, sends it to the handler that the user has set with --to, and
+/// returns the status and the start of the response. With `subscription`, queues a delivery; explain_event shows its result.
+#[derive(Debug, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct ReplayEvent {
+    event: Event,
+    /// The name of one push subscription. Works only if the user has set --allow-replay.
+    subscription: Option<String>,
+}
+
+impl Tool for ReplayEvent {
+    const NAME: &str = "replay_event";
+    const IS_READ_ONLY: bool = false;
+
+    async fn call(self, context: &Context) -> Result<Value> {
+        match &self.subscription {
+            Some(name) => queue(context, &self.event, name).await,
+            None => send(context, &self.event).await,
+        }
+    }
+}
+
+async fn queue(context: &Context, event: &Event, name: &str) -> Result<Value> {
+    ensure!(
+        context.args.allow_replay,
+        "replays to subscriptions are off: ask the user to start `hooksctl mcp` with --allow-replay"
+    );
+    ensure!(name != "all", "subscription must name one subscription, not `all`");
+    let inspector = context.global.inspector()?;
+    let push = PushTargets::Only(vec![inspector.subscription_id(name).await?]);
+    let targets = ReplayTargets { listeners: false, push };
+    let replayed = inspector.replay_event(&event.source, event.sequence, &targets).await?;
+    let busy = || format!("{name} is sending this event now or has not reached it yet: call explain_event");
+    let delivery = replayed.deliveries.first().with_context(busy)?;
+    Ok(json!({"event": event.to_string(), "subscription": name, "delivery": delivery}))
+}
+
+async fn send(context: &Context, event: &Event) -> Result<Value> {
+    let to = context.args.to.as_deref();
+    let to = to.context("no handler is set: ask the user to start `hooksctl mcp` with --to URL")?;
+    let endpoint = context.global.subscribe()?;
+    let (message, _) = endpoint.event(&event.source, event.sequence).await?;
+    let body = endpoint.body(&message).await?;
+    // Built for each call, because `--sign-with auto` depends on the source.
+    let mut forwarder = context.args.sending.forwarder(to, endpoint, &event.source).await?;
+    let request = forwarder.request(&message, &body, true, &mut Vec::new()).await?.map_err(not_delivered)?;
+    let started = Instant::now();
+    let response = forwarder.send(&request).await;
+    let response = response.map_err(|error| not_delivered(AttemptResult::NoResponse(error)))?;
+    Ok(json!({
+        "event": event.to_string(),
+        "status": response.head.status,
+        "duration_ms": started.elapsed().as_millis() as u64,
+        "untrusted": {"response": redact::response(&response.excerpt, &request, &message)},
+    }))
+}
+
+fn not_delivered(outcome: AttemptResult) -> anyhow::Error {
+    let reason =
+        outcome.explanation().unwrap_or_else(|| "the script of --transform has cancelled it".to_owned());
+    anyhow!("the event was not delivered: {reason}")
+}

@@ -1,0 +1,17 @@
+// Runs the scenarios.
+import { runScenarios } from "../../../../tests/kit/node/scenarios.mjs";
+import * as payloads from "./payloads.mjs";
+import * as polling from "./polling.mjs";
+import * as lifecycle from "./lifecycle.mjs";
+import * as tools from "./tools.mjs";
+
+await runScenarios([
+  tools.everyClientCallsEveryTool,
+  tools.agentDebugsAHandler,
+  tools.explanationNamesFailingExcludingAndPausedSubscriptions,
+  polling.noEventIsMissedWhileTheServerIsKilled,
+  polling.retentionIsReportedAsAGap,
+  payloads.resultsHaveNoCredentials,
+  payloads.bodiesAreBoundedAndExact,
+  lifecycle.serverStartsBeforeTheRelayAndEndsWithItsInput,
+]);

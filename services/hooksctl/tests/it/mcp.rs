@@ -1,0 +1,280 @@
+//! `mcp`: cursors, permissions, limits and errors. `tests/clients/` tests it with the official clients.
+
+use std::process::Stdio;
+
+use hooks_testkit::process::{binary, run};
+use hooks_testkit::receiver::Receiver;
+use hooks_testkit::{port, until};
+use serde_json::{Value, json};
+use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader, Lines};
+use tokio::process::{Child, ChildStdin, ChildStdout, Command};
+use tokio::sync::Mutex;
+
+use crate::context::{ADMIN, TestContext};
+use crate::support::{Relay, TIMEOUT, assert_says};
+
+/// A client that speaks the protocol itself.
+struct Agent {
+    _server: Child,
+    input: ChildStdin,
+    output: Lines<BufReader<ChildStdout>>,
+    last_id: u64,
+    _home: tempfile::TempDir,
+}
+
+impl Agent {
+    async fn start(env: Vec<(&str, String)>, options: &[&str]) -> Self {
+        let home = tempfile::tempdir().expect("a folder");
+        let mut command = Command::new(binary("hooksctl"));
+        command.arg("mcp").args(options).current_dir(&home).env_clear().env("HOME", home.path()).envs(env);
+        let mut server = command
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .kill_on_drop(true)
+            .spawn()
+            .expect("hooksctl");
+        let input = server.stdin.take().expect("a pipe");
+        let output = BufReader::new(server.stdout.take().expect("a pipe")).lines();
+        let mut agent = Self { _server: server, input, output, last_id: 0, _home: home };
+        let client = json!({"name": "test", "version": "1"});
+        let hello = json!({"protocolVersion": "2025-11-25", "capabilities": {}, "clientInfo": client});
+        assert_eq!(agent.request("initialize", hello).await["result"]["serverInfo"]["name"], "hooks");
+        agent.write(json!({"jsonrpc": "2.0", "method": "notifications/initialized"})).await;
+        agent
+    }
+
+    async fn as_admin(context: &TestContext, options: &[&str]) -> Self {
+        let admin =
+            vec![("HOOKS_INSPECTOR", context.inspector_url.clone()), ("HOOKS_TOKEN", ADMIN.to_owned())];
+        Self::start([context.relay.env(), admin].concat(), options).await
+    }
+
+    async fn write(&mut self, message: Value) {
+        self.input.write_all(format!("{message}\n").as_bytes()).await.expect("a running server");
+    }
+
+    /// Sends a request, and returns its id.
+    async fn send(&mut self, method: &str, params: Value) -> u64 {
+        self.last_id += 1;
+        self.write(json!({"jsonrpc": "2.0", "id": self.last_id, "method": method, "params": params})).await;
+        self.last_id
+    }
+
+    async fn next(&mut self) -> Value {
+        let line = tokio::time::timeout(TIMEOUT, self.output.next_line()).await.expect("a response in time");
+        serde_json::from_str(&line.expect("text").expect("a running server")).expect("JSON")
+    }
+
+    async fn request(&mut self, method: &str, params: Value) -> Value {
+        let id = self.send(method, params).await;
+        loop {
+            let response = self.next().await;
+            if response["id"] == id {
+                return response;
+            }
+        }
+    }
+
+    /// The structured result of a tool, or the text of its error.
+    async fn try_call(&mut self, tool: &str, arguments: Value) -> Result<Value, String> {
+        let response = self.request("tools/call", json!({"name": tool, "arguments": arguments})).await;
+        match response["result"]["isError"].as_bool() {
+            Some(false) => Ok(response["result"]["structuredContent"].clone()),
+            Some(true) => Err(response["result"]["content"][0]["text"].as_str().expect("text").to_owned()),
+            None => panic!("not a tool's result: {response}"),
+        }
+    }
+
+    async fn call(&mut self, tool: &str, arguments: Value) -> Value {
+        self.try_call(tool, arguments).await.expect(tool)
+    }
+
+    async fn assert_fails(&mut self, tool: &str, arguments: Value, part: &str) {
+        let error = self.try_call(tool, arguments).await.expect_err(part);
+        assert!(error.contains(part) && error.len() < 2100, "no {part:?} in: {error}");
+    }
+
+    /// Polls `demo`. Returns the events' names, the cursor, `hasMore` and `truncated`.
+    async fn poll(&mut self, mut params: Value) -> Value {
+        params["name"] = "demo".into();
+        let response = self.request("events/poll", params).await;
+        let result = &response["result"];
+        let events = result["events"].as_array().unwrap_or_else(|| panic!("{response}"));
+        let names: Vec<&Value> = events.iter().map(|event| &event["data"]["event"]).collect();
+        json!([names, result["cursor"], result["hasMore"], result["truncated"]])
+    }
+
+    async fn poll_error(&mut self, params: Value) -> Value {
+        self.request("events/poll", params).await["error"]["code"].clone()
+    }
+}
+
+/// Stores events with the customers `cus_1`, `cus_2` and so on.
+async fn store(relay: &Relay, count: usize) {
+    for n in 1..=count {
+        relay.store(&format!("id-{n}"), format!(r#"{{"customer": "cus_{n}", "n": {n}}}"#).as_bytes()).await;
+    }
+}
+
+#[tokio::test]
+async fn bad_arguments_name_the_argument_and_the_server_continues() {
+    let relay = Relay::start().await;
+    let mut agent = Agent::start(relay.env(), &[]).await;
+    for (tool, arguments, part) in [
+        ("list_events", json!({}), "missing field `source`"),
+        ("list_events", json!({"source": ".."}), "source: must name a source"),
+        ("list_events", json!({"source": "nosuch"}), "no source `nosuch`"),
+        ("list_events", json!({"source": "demo", "limit": 101}), "limit: must be a number from 1 to 100"),
+        ("list_events", json!({"source": "demo", "before": "3"}), "before: invalid type"),
+        ("list_events", json!({"source": "demo", "where": "{"}), "where: "),
+        ("get_event", json!({"event": "x".repeat(100_000)}), "event: "),
+        ("get_event", json!({"event": "demo/9"}), "no event demo/9"),
+        ("wait_for_event", json!({"source": "demo", "after": -1}), "after: must be a sequence"),
+        ("wait_for_event", json!({"source": "demo", "timeout_seconds": 51}), "at most 50"),
+        ("replay_event", json!({"event": "demo/1", "url": "http://example.com"}), "unknown field `url`"),
+    ] {
+        agent.assert_fails(tool, arguments, part).await;
+    }
+    let sources = agent.call("list_sources", json!({})).await;
+    assert_eq!(sources["sources"], json!([{"name": "demo", "newest_sequence": 0}]));
+    assert_eq!(agent.call("list_sources", json!({"prefix": "x"})).await["sources"], json!([]));
+}
+
+#[tokio::test]
+async fn bad_options_end_the_command_but_closed_input_is_no_error() {
+    let mcp = async |options: &[&str]| run("hooksctl", &[&["mcp"], options].concat(), &[], b"").await;
+    assert_says(&mcp(&[]).await, 0, &[]);
+    assert_says(&mcp(&["--to", "ftp://x"]).await, 2, &["--to"]);
+    assert_says(&mcp(&["--dir", "/nosuch"]).await, 2, &["--dir /nosuch"]);
+    assert_says(&mcp(&["--to", "3000", "--max-attempts", "2"]).await, 2, &["--max-attempts"]);
+}
+
+#[tokio::test]
+async fn each_kind_of_replay_needs_its_option() {
+    let (context, receiver) = (TestContext::start("").await, Receiver::start().await);
+    store(&context.relay, 1).await;
+    context.add("app", &receiver.url("/app"), &[]).await;
+    context.wait_for("app", "delivered", 1, 1).await;
+    let (direct, queued) = (json!({"event": "demo/1"}), json!({"event": "demo/1", "subscription": "app"}));
+
+    let mut agent = Agent::as_admin(&context, &[]).await;
+    let listed = agent.request("tools/list", json!({})).await;
+    let tools = listed["result"]["tools"].as_array().expect("tools");
+    assert!(
+        tools.len() == 7 && tools.iter().all(|tool| tool["annotations"]["readOnlyHint"] == true),
+        "{listed}"
+    );
+    agent.assert_fails("replay_event", direct.clone(), "--to").await;
+    agent.assert_fails("replay_event", queued.clone(), "--allow-replay").await;
+
+    let mut agent = Agent::as_admin(&context, &["--to", &port::free().to_string()]).await;
+    agent.assert_fails("replay_event", direct.clone(), "nothing is listening").await;
+    agent.assert_fails("replay_event", queued.clone(), "--allow-replay").await;
+
+    let mut agent = Agent::as_admin(&context, &["--allow-replay"]).await;
+    agent.assert_fails("replay_event", direct, "--to").await;
+    agent.assert_fails("replay_event", json!({"event": "demo/1", "subscription": "all"}), "not `all`").await;
+    assert_eq!(receiver.requests().len(), 1);
+    let replayed = agent.call("replay_event", queued).await;
+    assert_eq!(replayed["delivery"], context.wait_for("app", "delivered", 1, 2).await[0]);
+}
+
+#[tokio::test]
+async fn listener_token_searches_and_waits_but_cannot_explain() {
+    let context = TestContext::start("").await;
+    store(&context.relay, 3).await;
+    let inspector = vec![("HOOKS_INSPECTOR", context.inspector_url.clone())];
+    let mut agent = Agent::start([context.relay.env(), inspector].concat(), &[]).await;
+    let page = agent.call("list_events", json!({"source": "demo", "where": "n>1", "limit": 1})).await;
+    assert_eq!((&page["events"][0]["event"], &page["next_before"]), (&json!("demo/3"), &json!(3)));
+    let page = agent.call("list_events", json!({"source": "demo", "where": "n>1", "before": 3})).await;
+    assert_eq!((&page["events"][0]["event"], &page["next_before"]), (&json!("demo/2"), &Value::Null));
+    let found = agent.call("wait_for_event", json!({"source": "demo", "where": "cus_2", "after": 0})).await;
+    assert_eq!((&found["event"]["event"], &found["next_after"]), (&json!("demo/2"), &json!(2)));
+    let none = agent.call("wait_for_event", json!({"source": "demo", "timeout_seconds": 0})).await;
+    assert_eq!(none, json!({"event": null, "next_after": 3, "truncated": false}));
+    agent.assert_fails("explain_event", json!({"event": "demo/1"}), "token").await;
+}
+
+#[tokio::test]
+async fn erased_events_are_skipped_without_a_gap() {
+    let context = TestContext::start("").await;
+    store(&context.relay, 3).await;
+    context.run(&["events", "erase", "demo/1", "demo/3", "--yes"]).await.expect_success();
+    let mut agent = Agent::as_admin(&context, &["--to", "9"]).await;
+    assert_eq!(agent.poll(json!({"cursor": "0"})).await, json!([["demo/2"], "2", false, false]));
+    assert_eq!(agent.poll(json!({"cursor": "3"})).await, json!([[], "3", false, false]));
+    for tool in ["get_event", "replay_event"] {
+        agent.assert_fails(tool, json!({"event": "demo/1"}), "demo/1 was erased").await;
+    }
+    let explained = agent.call("explain_event", json!({"event": "demo/1"})).await;
+    assert!(
+        explained["erased_at"].is_string() && explained["untrusted"]["headers"] == json!([]),
+        "{explained}"
+    );
+}
+
+#[tokio::test]
+async fn poll_continues_at_its_cursor_and_reports_skipped_events() {
+    let relay = Relay::start().await;
+    store(&relay, 3).await;
+    relay.age_everything().await;
+    let mut agent = Agent::start(relay.env(), &[]).await;
+    let all = json!([["demo/1", "demo/2", "demo/3"], "3", false, false]);
+    for (params, expected) in [
+        (json!({"cursor": null}), json!([[], "3", false, false])),
+        (json!({"cursor": "0", "maxEvents": 2}), json!([["demo/1", "demo/2"], "2", true, false])),
+        (json!({"cursor": "0", "maxEvents": 9999, "maxAgeMs": u64::MAX}), all.clone()),
+        (json!({"cursor": "0", "maxAgeMs": 3_600_000}), all),
+        (json!({"cursor": "0", "arguments": {"where": "cus_2"}}), json!([["demo/2"], "3", false, false])),
+        (json!({"cursor": "0", "maxAgeMs": 0}), json!([[], "3", false, true])),
+        (json!({"cursor": i64::MAX.to_string()}), json!([[], "3", false, true])),
+    ] {
+        assert_eq!(agent.poll(params.clone()).await, expected, "{params}");
+    }
+    relay.db.execute("delete from events where sequence = 1", &[]).await;
+    assert_eq!(agent.poll(json!({"cursor": "0"})).await, json!([["demo/2", "demo/3"], "3", false, true]));
+    assert_eq!(agent.poll(json!({"cursor": "1"})).await, json!([["demo/2", "demo/3"], "3", false, false]));
+    let found = agent.call("wait_for_event", json!({"source": "demo", "after": 0})).await;
+    assert_eq!((&found["event"]["event"], &found["truncated"]), (&json!("demo/2"), &json!(true)));
+}
+
+#[tokio::test]
+async fn poll_errors_have_the_codes_of_the_extension() {
+    let relay = Relay::start().await;
+    let mut agent = Agent::start(relay.env(), &[]).await;
+    assert_eq!(agent.poll_error(json!({"name": "demo", "cursor": "x"})).await, -32602);
+    assert_eq!(agent.poll_error(json!({"name": "demo", "arguments": {"where": "{"}})).await, -32602);
+    assert_eq!(agent.poll_error(json!({"name": "nosuch"})).await, -32023);
+    for (variable, value, code) in [
+        ("HOOKS_TOKEN", "hk_unknown".to_owned(), -32024),
+        ("HOOKS_SERVER", format!("http://127.0.0.1:{}", port::free()), -32603),
+    ] {
+        let mut agent = Agent::start([relay.env(), vec![(variable, value)]].concat(), &[]).await;
+        assert_eq!(agent.poll_error(json!({"name": "demo"})).await, code);
+    }
+}
+
+#[tokio::test]
+async fn seventeenth_wait_is_rejected_until_one_is_cancelled() {
+    let relay = Relay::start().await;
+    let mut agent = Agent::start(relay.env(), &[]).await;
+    let wait = json!({"name": "wait_for_event", "arguments": {"source": "demo", "timeout_seconds": 50}});
+    let mut ids = Vec::new();
+    for _ in 0..17 {
+        ids.push(agent.send("tools/call", wait.clone()).await);
+    }
+    let rejected = agent.next().await;
+    assert!(rejected.to_string().contains("16 waits are running"), "{rejected}");
+    let running = ids.iter().find(|id| rejected["id"] != **id);
+    agent
+        .write(
+            json!({"jsonrpc": "2.0", "method": "notifications/cancelled", "params": {"requestId": running}}),
+        )
+        .await;
+    let agent = Mutex::new(agent);
+    until(TIMEOUT, "a free wait", async || {
+        agent.lock().await.try_call("wait_for_event", json!({"source": "demo", "timeout_seconds": 0})).await
+    })
+    .await;
+}
