@@ -135,7 +135,8 @@ impl Listener {
         };
         listener.report(Report::Start, options.cursor);
         if options.cursor >= options.head.sequence {
-            listener.go_live(options.head.sequence);
+            listener.go_live();
+            listener.report_if_ahead(options.head.sequence);
         }
         listener
     }
@@ -193,7 +194,7 @@ impl Listener {
                 }
                 // After a failover the log can end before the event that was the newest at the start.
                 Read::NothingUpTo(sequence) if sequence >= head.min(self.feed.head().sequence) => {
-                    return self.go_live(head);
+                    return self.go_live();
                 }
                 Read::NothingUpTo(_) | Read::NotReady if self.outbox.is_empty() => tokio::select! {
                     () = self.wait_for_more() => {}
@@ -319,12 +320,16 @@ impl Listener {
         }
     }
 
-    fn go_live(&mut self, head: i64) {
+    fn go_live(&mut self) {
         self.phase = Phase::Live;
         self.feed.metrics.initial_drains.inc();
         if self.skipped.count > 0 {
             self.report(Report::Skipped(self.skipped), self.cursor);
         }
+    }
+
+    /// Only for the client's own cursor. A drain can read events that are newer than every head read so far.
+    fn report_if_ahead(&mut self, head: i64) {
         let head = head.max(self.feed.head().sequence);
         if self.cursor > head {
             self.outbox.push_back(comment(Comment::AheadOfLog));
