@@ -1,4 +1,4 @@
-//! Deletes old finished deliveries, with their attempts.
+//! Deletes old finished deliveries with their attempts, and other rows that refer to deleted events.
 
 use super::partition::Partition;
 use super::report::Report;
@@ -37,4 +37,30 @@ pub async fn purge_day(
             return Ok(());
         }
     }
+}
+
+/// Deletes the finished deliveries, duplicates and search terms of a source's deleted events in this partition, up to
+/// the sequence `last`. With a retention below a day, they would otherwise stay until the whole day has expired.
+pub async fn purge_part_of_day(
+    connection: &Connection,
+    partition: &Partition,
+    source: &str,
+    last: i64,
+    report: &mut Report,
+) -> Result<(), Error> {
+    let (lower, upper) = (partition.lower(), partition.upper());
+    loop {
+        let gone = connection
+            .run(statements::PURGE_DELIVERIES_OF_DELETED, &[&source, &last, &lower, &upper])
+            .await?;
+        report.deliveries += gone;
+        if gone < BATCH {
+            break;
+        }
+    }
+    connection.run(statements::PURGE_DUPLICATES_OF_DELETED, &[&source, &last, &lower, &upper]).await?;
+    connection
+        .run(statements::PURGE_SEARCH_OF_DELETED, &[&source, &last, &lower, &upper, &partition.day])
+        .await?;
+    Ok(())
 }

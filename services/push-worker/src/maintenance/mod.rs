@@ -1,5 +1,5 @@
 //! Database maintenance: creates partitions in advance, applies retention, and deletes old rows. Every push-worker runs
-//! it hourly, and `hooks-push-worker --maintain-once` on demand. An advisory lock allows only one run at a time.
+//! it regularly, and `hooks-push-worker --maintain-once` on demand. An advisory lock allows only one run at a time.
 //!
 //! Retention keeps events that a subscription's cursor or an open delivery still needs, up to the backlog limit. Then
 //! the deliveries fail as expired, the cursor moves past the events, and an event on `hooks.system` reports it.

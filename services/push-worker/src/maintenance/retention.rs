@@ -154,6 +154,8 @@ async fn delete_expired(
     report: &mut Report,
 ) -> Result<(), Error> {
     let (lower, upper) = (partition.lower(), partition.upper());
+    let last_expired = connection.row(statements::LAST_BEFORE, &[&source, &lower, &upper, &before]).await?;
+    let last_expired: Option<i64> = last_expired.and_then(|row| row.get("sequence"));
     let backlog_ends = before.min(now - settings.backlog_limit);
     let done = async {
         if backlog_ends > lower {
@@ -180,6 +182,9 @@ async fn delete_expired(
     if before == upper {
         connection.run(statements::FORGET_DAY, &[&source, &partition.day, &lower, &upper]).await?;
         history::purge_day(connection, partition, Some(source), report).await?;
+    }
+    if let Some(last) = last_expired {
+        history::purge_part_of_day(connection, partition, source, last, report).await?;
     }
     Ok(())
 }

@@ -23,6 +23,11 @@ hooks_core::statements! {
     /// Announces on hooks.system that a subscription lost events.
     pub ANNOUNCE_EXPIRED = "select hooks_relay.append_system_event($1, 'backlog.expired', $2, $3, $4, $5) as number";
     pub DELETE_EXPIRED = include_str!("store/delete_expired.sql");
+    /// The last event of source $1 in the day [$2, $3) that arrived before $4, or null.
+    pub LAST_BEFORE = "select hooks_relay.sequence_before($1, $2, $3, $4) as sequence";
+    pub PURGE_DELIVERIES_OF_DELETED = include_str!("store/purge_deliveries_of_deleted.sql");
+    pub PURGE_DUPLICATES_OF_DELETED = include_str!("store/purge_duplicates_of_deleted.sql");
+    pub PURGE_SEARCH_OF_DELETED = include_str!("store/purge_search_of_deleted.sql");
     pub PURGE_SEARCH = include_str!("store/purge_search.sql");
     /// Deletes the bounds of days whose partition is gone. Keeps the newest day of each source (the row without a last
     /// sequence), because appending events needs it.

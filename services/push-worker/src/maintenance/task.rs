@@ -1,5 +1,5 @@
-//! Runs maintenance in the background of a push-worker: at start, hourly, and after a reload.
-//! Or once, instead of the worker.
+//! Runs maintenance in the background of a push-worker: at start, after a reload, and every
+//! `push.maintenance_every`. Or once, instead of the worker.
 
 use super::{Error, Report, RunResult, Settings, open, run_once};
 use crate::config::WorkerConfig;
@@ -15,7 +15,6 @@ use tokio_util::sync::CancellationToken;
 /// The name of the condition in `/readyz`.
 pub const CONDITION: &str = "maintenance";
 
-const INTERVAL: Duration = Duration::from_secs(3600);
 /// Used after a failure, and until the database is migrated.
 const RETRY_INTERVAL: Duration = Duration::from_secs(30);
 
@@ -30,27 +29,32 @@ pub fn spawn(
         let mut first = true;
         loop {
             let config = configs.borrow_and_update().clone();
+            let interval = config.push.maintenance_every;
             let pause = match run(&config.maintenance_target, &config.maintenance).await {
                 Ok(RunResult::Done(report)) => {
                     readiness.note(CONDITION, None);
                     log_report(&report);
-                    INTERVAL
+                    interval
                 }
                 Ok(RunResult::Busy) => {
                     readiness.note(CONDITION, None);
-                    INTERVAL
+                    interval
                 }
                 Err(error @ Error::NotOwner { .. }) => {
                     if first {
                         log::warn!("maintenance is off: {error}");
                     }
                     readiness.note(CONDITION, Some(format!("off: {error}")));
-                    INTERVAL
+                    interval
                 }
                 Err(error) => {
-                    log::warn!("maintenance failed and will be retried in 30 seconds: {error}");
+                    let pause = RETRY_INTERVAL.min(interval);
+                    log::warn!(
+                        "maintenance failed and will be retried in {} seconds: {error}",
+                        pause.as_secs()
+                    );
                     readiness.note(CONDITION, Some(format!("failed: {error}")));
-                    RETRY_INTERVAL
+                    pause
                 }
             };
             first = false;

@@ -327,6 +327,27 @@ async fn role_that_does_not_own_the_tables_is_rejected() {
 }
 
 #[tokio::test]
+async fn worker_repeats_maintenance_at_the_configured_interval() {
+    let db = TestDb::create().await;
+    let mut config = config();
+    config.database_url = Secret::from(db.url_for("push_worker"));
+    config.maintenance_url = Some(Secret::from(db.url_for("maintenance")));
+    config.push.maintenance_every = Duration::from_millis(100);
+    let dependencies = Dependencies::real().expect("valid variables for spans");
+    let keyring = Keyring::parse(&Keyring::mint("k1")).expect("a key");
+    let running = app::build(config, keyring, &Addresses::free(), dependencies).await.expect("starts");
+    for _ in 0..2 {
+        db.execute(
+            "insert into audit (at, actor, action, subject) values ('2000-01-01', 'a', 'b', 'c')",
+            &[],
+        )
+        .await;
+        until(TIMEOUT, "the next run", async || db.query("select from audit", &[]).await.is_empty()).await;
+    }
+    running.stop().await;
+}
+
+#[tokio::test]
 async fn worker_runs_maintenance_at_startup_or_reports_missing_privileges() {
     for (role, note) in
         [("maintenance", ""), ("push_worker", "maintenance: off: hooks_push_worker does not own")]

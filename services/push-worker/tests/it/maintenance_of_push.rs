@@ -129,3 +129,29 @@ async fn attempt_that_is_recorded_during_a_delete_leaves_no_orphan() {
     assert_eq!(crate::rig::record_all(&connection, 1, &[success(&claimed)]).await, []);
     assert!(rig.db.query("select from attempts", &[]).await.is_empty());
 }
+
+#[tokio::test]
+async fn retention_below_a_day_also_deletes_the_rows_that_refer_to_deleted_events() {
+    let rig = Rig::new().await;
+    store(&rig.db, "brief", "3 hours", 4_000).await;
+    // This event prevents the partition from being dropped, even if three hours ago was yesterday.
+    store(&rig.db, "kept", "3 hours", 1).await;
+    rig.subscribe("one", "http://127.0.0.1:9/").await;
+    // The pending delivery keeps event 2,000, and the cursor keeps those after 3,500.
+    let rows = "update subscription_cursors set source = 'brief', cursor = 3500;
+        insert into deliveries (id, subscription_id, source, sequence, received_at, state, next_attempt_at, completed_at)
+        select new_delivery_id(), subscription_id, source, sequence, received_at,
+            case sequence when 2000 then 'pending' else 'delivered' end, now(), case when sequence <> 2000 then now() end
+        from events join subscription_cursors using (source) where sequence <= cursor;
+        insert into duplicates (source, sequence, received_at, count, latest)
+        select source, sequence, received_at, 1, '{}' from events where sequence in (2, 2000, 3600);
+        insert into search_terms (source, slice, last_sequence, terms, format)
+        select 'brief', 0, unnest('{1023, 1500, 2047, 3071, 4000}'::bigint[]), '', 3";
+    rig.db.client().await.batch_execute(rows).await.expect("rows");
+    let report = run(&open(&rig.db).await).await;
+    assert_eq!((report.events, report.deliveries), (3_499, 3_499));
+    let left = async |sql| rig.db.query(sql, &[]).await.iter().map(|row| row.get(0)).collect::<Vec<i64>>();
+    assert_eq!(left("select sequence from deliveries").await, [2000]);
+    assert_eq!(left("select sequence from duplicates order by 1").await, [2000, 3600]);
+    assert_eq!(left("select last_sequence from search_terms order by 1").await, [1023, 2047, 4000]);
+}

@@ -34,6 +34,8 @@ pub struct PushSettings {
     pub history: Duration,
     /// How long events are stored if a subscription has not received them.
     pub backlog_limit: Duration,
+    /// The time between maintenance runs.
+    pub maintenance_every: Duration,
     /// After this many lost claims in a row, a delivery fails (L11).
     pub max_lost_claims: u32,
     /// A subscription without a success for this long is disabled.
@@ -93,6 +95,7 @@ impl PushSettings {
             retry,
             history: or("history", 30 * 86_400),
             backlog_limit: table.duration("backlog_limit").unwrap_or(kept),
+            maintenance_every: or("maintenance_every", 3600),
             max_lost_claims: table.count("max_lost_claims", 1, 1000).unwrap_or(10) as u32,
             disable_after: or("disable_after", 5 * 86_400),
             allow_destinations: table.texts("allow_destinations").unwrap_or_default(),
@@ -100,6 +103,10 @@ impl PushSettings {
             no_proxy: table.texts("no_proxy").unwrap_or_default(),
             subscriptions: table.raw("subscriptions").cloned(),
         };
+        // Maintenance creates partitions a week ahead, so several daily runs may fail before one is missing.
+        if !(Duration::from_secs(1)..=24 * HOUR).contains(&settings.maintenance_every) {
+            table.reject("maintenance_every", "must be from 1s to 1d");
+        }
         settings.check(&table);
         table.finish();
         settings

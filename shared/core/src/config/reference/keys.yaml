@@ -486,6 +486,12 @@ sections:
           How long events are stored, even beyond their retention, if a subscription has not received them. Then
           `backlog.expired` reports them. The default is twice the top-level `retention` and at least `7d`; with
           `forever`, it is `7d`.
+      maintenance_every:
+        type: duration
+        default: 1h
+        about: >-
+          The time between a worker's [maintenance runs](../guides/retention.md#when-events-are-deleted), from `1s` to
+          `1d`. Events can outlive their retention by this long. Each run queries every source, so keep it at `1m` or more.
       proxy:
         type: string
         read_by: [push-worker, inspector]
