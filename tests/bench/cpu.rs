@@ -10,7 +10,8 @@ fn used(pid: u32) -> f64 {
     ticks as f64 / 100.0
 }
 
-fn parent(pid: u32) -> Option<u32> {
+/// None if the process has ended.
+pub fn parent(pid: u32) -> Option<u32> {
     let stat = fs::read_to_string(format!("/proc/{pid}/stat")).ok()?;
     fields(&stat).get(1)?.parse().ok()
 }
@@ -32,7 +33,8 @@ pub fn process_tree_seconds(pid: u32) -> f64 {
     }
 }
 
-fn family(pid: u32) -> Vec<u32> {
+/// A process and its children.
+pub fn family(pid: u32) -> Vec<u32> {
     let entries = fs::read_dir("/proc").into_iter().flatten().flatten();
     let pids = entries.filter_map(|entry| entry.file_name().to_str()?.parse::<u32>().ok());
     pids.filter(|other| *other == pid || parent(*other) == Some(pid)).collect()

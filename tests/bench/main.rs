@@ -1,4 +1,4 @@
-//! Benchmarks. Each compares the product with a baseline. The two are measured in turn within one run, because other
+//! Benchmarks. All but `soak` compare the product with a baseline. The two are measured in turn, because other
 //! load on the machine then affects both. Rely on the ratios, not on the absolute numbers.
 //!
 //! `cargo build --release --workspace && ./target/release/bench defaults`
@@ -25,29 +25,33 @@ mod relay;
 mod report;
 mod search;
 mod search_index;
+mod soak;
 mod tail_latency;
 mod verify;
 
 use clap::ValueEnum;
 use options::{Options, Scenario};
+use std::process::ExitCode;
 
-fn main() {
+fn main() -> ExitCode {
     let options = Options::read();
     load::use_bodies(options.bodies.clone());
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build();
     runtime.expect("a runtime").block_on(async {
-        if options.scenario == Scenario::Quick {
-            for scenario in Scenario::value_variants().iter().filter(|scenario| **scenario != Scenario::Quick)
-            {
-                run(&options.quick(*scenario)).await;
+        match options.scenario {
+            Scenario::Soak => return soak::run(&options).await,
+            Scenario::Quick => {
+                for scenario in Scenario::value_variants() {
+                    compare(&options.quick(*scenario)).await;
+                }
             }
-        } else {
-            run(&options).await;
+            _ => compare(&options).await,
         }
-    });
+        ExitCode::SUCCESS
+    })
 }
 
-async fn run(options: &Options) {
+async fn compare(options: &Options) {
     match options.scenario {
         Scenario::Backfill => backfill::run(options).await,
         Scenario::Defaults => defaults::run(options).await,
@@ -63,6 +67,6 @@ async fn run(options: &Options) {
         Scenario::SearchIndex => search_index::run(options).await,
         Scenario::TailLatency => tail_latency::run(options).await,
         Scenario::Verify => verify::run(options),
-        Scenario::Quick => {}
+        Scenario::Quick | Scenario::Soak => {}
     }
 }

@@ -21,9 +21,11 @@ pub enum Scenario {
     PushFilter,
     Search,
     SearchIndex,
+    /// Runs the whole relay through failures, and fails if it loses events or grows
+    Soak,
     TailLatency,
     Verify,
-    /// Runs all others for a moment, to show that they work
+    /// Runs all others except soak for a moment, to show that they work
     Quick,
 }
 
@@ -38,6 +40,7 @@ impl Scenario {
                 | Self::PushFilter
                 | Self::Search
                 | Self::SearchIndex
+                | Self::Soak
                 | Self::Verify
                 | Self::Quick
         )
@@ -61,6 +64,9 @@ pub struct Options {
     /// Duration of each measurement that does not end by itself
     #[arg(long, default_value = "4", value_name = "N", value_parser = seconds)]
     pub seconds: Duration,
+    /// Duration of soak; below 20, it does not judge growth
+    #[arg(long, default_value_t = 20, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=1440))]
+    pub minutes: u32,
     /// Number of events, deliveries or messages
     #[arg(long, value_name = "N", value_parser = at_least_one)]
     pub events: Option<usize>,
@@ -102,7 +108,9 @@ impl Options {
         let options = Self::parse();
         let unsupported = match options.scenario {
             scenario if options.beside.is_some() && !scenario.takes_servers() => "--beside",
-            Scenario::PushFilter | Scenario::Search | Scenario::Quick if options.bodies.is_some() => {
+            Scenario::PushFilter | Scenario::Search | Scenario::Soak | Scenario::Quick
+                if options.bodies.is_some() =>
+            {
                 "--bodies"
             }
             scenario if options.against.is_some() && !scenario.takes_builds() => "--against",

@@ -17,6 +17,14 @@ pub async fn start_at(
     port: u16,
     arrived: impl Fn(&str) -> (Duration, u16) + Send + Sync + 'static,
 ) -> SocketAddr {
+    serve(port, move |head, _| arrived(head)).await
+}
+
+/// As [`start_at`], but `arrived` also gets the body.
+pub async fn serve(
+    port: u16,
+    arrived: impl Fn(&str, &[u8]) -> (Duration, u16) + Send + Sync + 'static,
+) -> SocketAddr {
     let socket = TcpSocket::new_v4().expect("a socket");
     socket.set_reuseaddr(true).and_then(|()| socket.bind(([127, 0, 0, 1], port).into())).expect("a port");
     let listener = socket.listen(4096).expect("a listener");
@@ -30,7 +38,7 @@ pub async fn start_at(
     address
 }
 
-async fn respond(mut stream: TcpStream, arrived: Arc<impl Fn(&str) -> (Duration, u16)>) {
+async fn respond(mut stream: TcpStream, arrived: Arc<impl Fn(&str, &[u8]) -> (Duration, u16)>) {
     let mut buffer = Vec::with_capacity(8192);
     loop {
         let Some(end) = memchr::memmem::find(&buffer, b"\r\n\r\n") else {
@@ -47,8 +55,8 @@ async fn respond(mut stream: TcpStream, arrived: Arc<impl Fn(&str) -> (Duration,
                 return;
             }
         }
+        let (pause, status) = arrived(&head, &buffer[end + 4..whole]);
         buffer.drain(..whole);
-        let (pause, status) = arrived(&head);
         if !pause.is_zero() {
             tokio::time::sleep(pause).await;
         }

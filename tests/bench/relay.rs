@@ -14,7 +14,7 @@ use tokio::sync::OnceCell;
 use tokio_postgres::Client;
 
 /// Push-workers need keys for the secrets of subscriptions.
-const KEYS: (&str, &str) = ("HOOKS_SECRET_KEYS", "k1:AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8=");
+pub const KEYS: (&str, &str) = ("HOOKS_SECRET_KEYS", "k1:AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8=");
 /// Of a listener of the source `s0`.
 pub const LISTENER: &str = "hk_benchmark-benchmark-benchmark-benchmark-00";
 /// Of an administrator.

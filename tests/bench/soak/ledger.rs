@@ -1,0 +1,175 @@
+//! Records what the provider was told and what each consumer got, and compares the two.
+
+use super::event::Event;
+use super::plan::Plan;
+use parking_lot::Mutex;
+use serde_json::{Value, json};
+use std::collections::HashSet;
+use std::sync::OnceLock;
+use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
+use std::time::{Duration, Instant};
+
+/// One cause can affect every event, so only this many failures are printed and kept.
+const MAX_FAILURES: usize = 50;
+
+/// The state that all tasks of a run share.
+#[derive(Debug)]
+pub struct Run {
+    pub plan: Plan,
+    /// The events that got a 2xx.
+    pub accepted: Ledger,
+    /// Requests that got a 401, although their secret was valid.
+    pub rejected: AtomicU64,
+    /// Receivers accept the secrets of this many rotations.
+    pub rotations_begun: AtomicUsize,
+    /// The provider signs with the secret of this many rotations.
+    pub rotations_done: AtomicUsize,
+    pub is_outage: AtomicBool,
+    began: OnceLock<Instant>,
+    failures: Mutex<Vec<String>>,
+}
+
+impl Run {
+    pub fn new(plan: Plan) -> Self {
+        Self {
+            plan,
+            accepted: Ledger::new("ingest", Promise::AtLeastOnce, |_| true),
+            rejected: AtomicU64::default(),
+            rotations_begun: AtomicUsize::default(),
+            rotations_done: AtomicUsize::default(),
+            is_outage: AtomicBool::default(),
+            began: OnceLock::new(),
+            failures: Mutex::default(),
+        }
+    }
+
+    /// The first call starts the clock.
+    pub fn elapsed(&self) -> Duration {
+        self.began.get_or_init(Instant::now).elapsed()
+    }
+
+    pub async fn sleep_until(&self, elapsed: Duration) {
+        tokio::time::sleep(elapsed.saturating_sub(self.elapsed())).await;
+    }
+
+    /// Prints a line with the time since the start.
+    pub fn say(&self, text: &str) {
+        let seconds = self.elapsed().as_secs();
+        println!("{:>3}:{:02}  {text}", seconds / 60, seconds % 60);
+    }
+
+    /// Makes the run fail at its end.
+    pub fn fail(&self, text: String) {
+        let mut failures = self.failures.lock();
+        if failures.len() < MAX_FAILURES {
+            self.say(&format!("FAILED: {text}"));
+            failures.push(text);
+        }
+    }
+
+    pub fn failures(&self) -> Vec<String> {
+        self.failures.lock().clone()
+    }
+}
+
+/// What the relay guarantees to a consumer.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Promise {
+    AtLeastOnce,
+    /// First arrivals are in the order of the log.
+    InOrder,
+    InOrderOnce,
+}
+
+/// The events that one consumer got. It keeps about 40 bytes for each.
+#[derive(Debug)]
+pub struct Ledger {
+    pub name: String,
+    promise: Promise,
+    /// Whether the consumer must get the event. It must get no others.
+    wants: fn(Event) -> bool,
+    arrivals: Mutex<Arrivals>,
+    duplicates: AtomicU64,
+}
+
+#[derive(Debug, Default)]
+struct Arrivals {
+    seen: HashSet<Event>,
+    /// Events with their sequence, in the order of their first arrival.
+    first: Vec<(Event, i64)>,
+    /// Milliseconds from the due time to the first arrival, since the last sample.
+    latencies: Vec<f64>,
+}
+
+impl Ledger {
+    pub fn new(name: &str, promise: Promise, wants: fn(Event) -> bool) -> Self {
+        Self {
+            name: name.into(),
+            promise,
+            wants,
+            arrivals: Mutex::default(),
+            duplicates: AtomicU64::default(),
+        }
+    }
+
+    pub fn record(&self, run: &Run, event: Event, sequence: i64) {
+        let latency = run.elapsed().saturating_sub(run.plan.due(event.0));
+        let mut arrivals = self.arrivals.lock();
+        if arrivals.seen.insert(event) {
+            arrivals.first.push((event, sequence));
+            arrivals.latencies.push(latency.as_secs_f64() * 1000.0);
+        } else {
+            self.duplicates.fetch_add(1, Ordering::Relaxed);
+        }
+    }
+
+    pub fn count(&self) -> usize {
+        self.arrivals.lock().first.len()
+    }
+
+    pub fn take_latencies(&self) -> Vec<f64> {
+        std::mem::take(&mut self.arrivals.lock().latencies)
+    }
+
+    fn expected(&self, run: &Run) -> Vec<(Event, i64)> {
+        run.accepted.arrivals.lock().first.iter().copied().filter(|(event, _)| (self.wants)(*event)).collect()
+    }
+
+    /// How many accepted events the consumer still lacks, if it got no others.
+    pub fn behind(&self, run: &Run) -> usize {
+        let expected = run.accepted.arrivals.lock().first.iter().filter(|one| (self.wants)(one.0)).count();
+        expected.saturating_sub(self.count())
+    }
+
+    /// Fails the run unless the consumer got what it was promised. Returns the counts.
+    pub fn judge(&self, run: &Run) -> Value {
+        let first = self.arrivals.lock().first.clone();
+        let (expected, got) = (HashSet::from_iter(self.expected(run)), HashSet::from_iter(first.clone()));
+        let (lost, unexpected) = (difference(&expected, &got), difference(&got, &expected));
+        let overtaken = first.windows(2).filter(|pair| pair[0].1 >= pair[1].1).map(|pair| pair[1]);
+        let disordered: Vec<_> = overtaken.filter(|_| self.promise != Promise::AtLeastOnce).collect();
+        for (what, events) in [("lost", &lost), ("unexpected", &unexpected), ("out of order", &disordered)] {
+            if let Some((event, sequence)) = events.first() {
+                let example = format!("{} ({}/{sequence})", event.id(), event.source());
+                run.fail(format!("{}: {} events {what}, first {example}", self.name, events.len()));
+            }
+        }
+        let duplicates = self.duplicates.load(Ordering::Relaxed);
+        if duplicates > 0 && self.promise == Promise::InOrderOnce {
+            run.fail(format!("{}: {duplicates} events arrived twice", self.name));
+        }
+        let (name, events) = (&self.name, first.len());
+        println!("  {name:<28}{events:>9} events{:>7} lost{duplicates:>7} duplicates", lost.len());
+        json!({
+            "name": name, "events": events, "lost": lost.len(), "unexpected": unexpected.len(),
+            "out_of_order": disordered.len(), "duplicates": duplicates,
+        })
+    }
+}
+
+/// The events of `all` that are not in `others`, oldest first.
+fn difference(all: &HashSet<(Event, i64)>, others: &HashSet<(Event, i64)>) -> Vec<(Event, i64)> {
+    let mut events: Vec<_> = all.difference(others).copied().collect();
+    events.sort_by_key(|(event, _)| event.0);
+    events
+}

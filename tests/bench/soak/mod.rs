@@ -1,0 +1,209 @@
+//! `soak`: runs the whole relay under a steady load, through failures and retention. Unlike the other scenarios it
+//! judges itself. README.md has the schedule and the rules.
+
+mod event;
+mod ledger;
+mod listeners;
+mod plan;
+mod plot;
+mod provider;
+mod retention;
+mod samples;
+mod stage;
+mod subscriptions;
+
+use crate::options::Options;
+use crate::report::short;
+use event::{BILLING, SHOP, secret};
+use ledger::{Ledger, Run};
+use plan::{Plan, Step};
+use provider::Provider;
+use samples::{Measure, Samples};
+use serde_json::{Value, json};
+use stage::{Program, Stage};
+use std::path::{Path, PathBuf};
+use std::process::ExitCode;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::{Duration, Instant};
+use subscriptions::Subscription;
+use tokio::task::JoinSet;
+use tokio::time::{MissedTickBehavior, interval, sleep, timeout};
+
+/// How long to wait for the last events to be accepted, then for them to arrive, and then for retention.
+const PATIENCE: Duration = Duration::from_secs(300);
+/// Samples per maintenance run, so that they cover the rise and fall of the live rows.
+const SAMPLES_PER_UNIT: u32 = 12;
+const SAMPLES_PER_PROGRESS_LINE: u32 = 6;
+/// An old secret must outlast `sources set-secret`, which can wait five seconds for a killed service.
+const MIN_OVERLAP: Duration = Duration::from_secs(20);
+
+pub async fn run(options: &Options) -> ExitCode {
+    let logs = options.out.join("soak-logs");
+    let _ = std::fs::remove_dir_all(&logs);
+    if let Err(error) = std::fs::create_dir_all(&logs) {
+        eprintln!("--out: cannot write to {}: {error}", options.out.display());
+        return ExitCode::FAILURE;
+    }
+    let plan = Plan::new(options);
+    println!("\n# soak\n\n{} events in {} min", plan.events, options.minutes);
+    let soak = Soak::start(plan, options.out.clone(), Stage::start(&plan, logs).await).await;
+    let mut samples = Samples::default();
+    tokio::select! {
+        () = soak.load() => {}
+        () = soak.observe(&mut samples) => {}
+    }
+    let results = soak.judge(&samples).await;
+    soak.save(&samples, results);
+    println!("\nwritten: {0}.json, {0}.svg, {0}-logs", options.out.join("soak").display());
+    soak.conclude()
+}
+
+struct Soak {
+    run: Arc<Run>,
+    stage: Stage,
+    subscriptions: Vec<Arc<Subscription>>,
+    /// Those of the listeners and of the subscriptions.
+    ledgers: Vec<Arc<Ledger>>,
+    out: PathBuf,
+    _listeners: JoinSet<()>,
+}
+
+impl Soak {
+    async fn start(plan: Plan, out: PathBuf, stage: Stage) -> Self {
+        let run = Arc::new(Run::new(plan));
+        let subscriptions = subscriptions::create(&run, &stage).await;
+        let token = stage.hooksctl(&["token", "create", "--scope", SHOP, "--scope", BILLING]).await;
+        let mut tasks = JoinSet::new();
+        let mut ledgers = listeners::start(&run, stage.address(Program::Subscribe), token.trim(), &mut tasks);
+        ledgers.extend(subscriptions.iter().map(|subscription| subscription.ledger.clone()));
+        Self { run, stage, subscriptions, ledgers, out, _listeners: tasks }
+    }
+
+    /// Takes all steps while the provider sends its events.
+    async fn load(&self) {
+        let (run, plan) = (&self.run, self.run.plan);
+        let provider = Provider::start(run, self.stage.address(Program::Ingest));
+        for (at, step) in plan.steps() {
+            run.sleep_until(at).await;
+            run.say(&step.label());
+            match step {
+                Step::OutageBegins => run.is_outage.store(true, Ordering::Relaxed),
+                Step::OutageEnds => run.is_outage.store(false, Ordering::Relaxed),
+                Step::Kill(program) => self.stage.kill(program).await,
+                Step::Failover => self.stage.fail_over().await,
+                Step::Rotation => self.rotate().await,
+            }
+        }
+        let left = plan.duration.saturating_sub(run.elapsed());
+        if timeout(left + PATIENCE, provider.finish(plan.events)).await.is_err() {
+            run.fail(format!("ingest accepted only {} events", run.accepted.count()));
+        }
+    }
+
+    async fn rotate(&self) {
+        let rotations = self.run.rotations_begun.fetch_add(1, Ordering::SeqCst) + 1;
+        let file = self.stage.file("secret", &secret(rotations));
+        let overlap = format!("{}s", self.run.plan.unit.max(MIN_OVERLAP).as_secs());
+        let options = ["--secret-file", &file, "--overlap", &overlap];
+        self.stage.hooksctl(&[&["sources", "set-secret", SHOP], &options[..]].concat()).await;
+        self.run.rotations_done.store(rotations, Ordering::SeqCst);
+        for subscription in &self.subscriptions {
+            self.stage
+                .hooksctl(&[&["push", "rotate-secret", subscription.name()], &options[..]].concat())
+                .await;
+        }
+    }
+
+    /// Takes samples until it is cancelled. It saves them with each progress line, in case the run is interrupted.
+    async fn observe(&self, samples: &mut Samples) {
+        let ledgers: Vec<&Ledger> = self.ledgers.iter().map(Arc::as_ref).collect();
+        let measured = [&*self.run.accepted.name, listeners::MEASURED, subscriptions::MEASURED];
+        let mut ticks = interval(Duration::from_secs(2).max(self.run.plan.unit / SAMPLES_PER_UNIT));
+        ticks.set_missed_tick_behavior(MissedTickBehavior::Skip);
+        loop {
+            for _ in 0..SAMPLES_PER_PROGRESS_LINE {
+                ticks.tick().await;
+                samples.take(&self.run, &self.stage, &ledgers, &measured).await;
+            }
+            self.run.say(&format!(
+                "{} accepted, {} stored, {} not yet received, push takes {} ms, {} MiB of memory, {} failures",
+                self.run.accepted.count(),
+                samples.newest(Measure::Rows, Some("events")),
+                samples.newest(Measure::Backlog, None),
+                short(samples.newest(Measure::MedianLatency, Some(subscriptions::MEASURED))),
+                short(samples.newest(Measure::Memory, None)),
+                self.run.failures().len(),
+            ));
+            self.save(samples, Value::Null);
+        }
+    }
+
+    /// Waits for the last deliveries and for retention, applies all rules, and returns the results.
+    async fn judge(&self, samples: &Samples) -> Value {
+        let run = &*self.run;
+        run.say("waiting for the last deliveries");
+        // After a timeout, the ledgers report what is missing.
+        wait_for(async || self.ledgers.iter().all(|ledger| ledger.behind(run) == 0)).await;
+        run.say("waiting for retention");
+        let deleted = retention::judge(run, &self.stage).await;
+        let (accepted, rejected) = (run.accepted.count(), run.rejected.load(Ordering::Relaxed));
+        run.say(&format!("{accepted} events accepted, {deleted} deleted, {rejected} requests rejected\n"));
+        // In a short run, a busy machine can delay a new secret, or the provider's switch to it.
+        if rejected > 0 && run.plan.is_full() {
+            run.fail(format!("ingest rejected {rejected} requests with a valid signature"));
+        }
+        self.subscriptions.iter().for_each(|subscription| subscription.judge_rotation(run));
+        let consumers: Vec<Value> = self.ledgers.iter().map(|ledger| ledger.judge(run)).collect();
+        let growth = samples.judge(run);
+        json!({
+            "passed": run.failures().is_empty(), "accepted": accepted, "deleted": deleted, "rejected": rejected,
+            "consumers": consumers, "growth_is_judged": run.plan.is_full(), "growth": growth,
+        })
+    }
+
+    /// `results` is null until the run has ended.
+    fn save(&self, samples: &Samples, results: Value) {
+        let plan = &self.run.plan;
+        let steps = plan.steps().into_iter();
+        let steps: Value =
+            steps.map(|(at, step)| json!({"seconds": at.as_secs_f64(), "step": step.label()})).collect();
+        let all = json!({
+            "scenario": "soak", "processors": std::thread::available_parallelism().map_or(0, usize::from),
+            "seconds": plan.duration.as_secs(), "results": results, "failures": self.run.failures(),
+            "steps": steps, "series": samples.to_json(),
+        });
+        write(&self.out.join("soak.json"), &format!("{all:#}\n"));
+        write(&self.out.join("soak.svg"), &plot::draw(plan, samples));
+        self.stage.save_logs();
+    }
+
+    fn conclude(&self) -> ExitCode {
+        let failures = self.run.failures();
+        if failures.is_empty() {
+            println!("passed{}", if self.run.plan.is_full() { "" } else { " (too short to judge growth)" });
+            return ExitCode::SUCCESS;
+        }
+        self.stage.print_last_lines();
+        eprintln!("\nfailed:\n  {}", failures.join("\n  "));
+        ExitCode::FAILURE
+    }
+}
+
+/// False if the condition does not hold within [`PATIENCE`].
+async fn wait_for(condition: impl AsyncFn() -> bool) -> bool {
+    let began = Instant::now();
+    while !condition().await {
+        if began.elapsed() > PATIENCE {
+            return false;
+        }
+        sleep(Duration::from_millis(500)).await;
+    }
+    true
+}
+
+fn write(path: &Path, text: &str) {
+    if let Err(error) = std::fs::write(path, text) {
+        eprintln!("--out: cannot write {}: {error}", path.display());
+    }
+}

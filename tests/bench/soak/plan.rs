@@ -1,0 +1,98 @@
+//! The schedule of a run. Times are multiples of a unit, which is a minute in a full run and less in a shorter one.
+
+use super::stage::Program;
+use crate::options::Options;
+use std::time::Duration;
+
+const MINUTE: Duration = Duration::from_secs(60);
+/// The units in a full run.
+const UNITS: u32 = 20;
+/// Events per second. A full run then has 204,000 events.
+const DEFAULT_RATE: usize = 170;
+
+/// Something that happens to the relay.
+#[derive(Debug, Clone, Copy)]
+pub enum Step {
+    /// The failing receiver begins to reject everything.
+    OutageBegins,
+    OutageEnds,
+    Kill(Program),
+    Failover,
+    /// Rotates the secrets of the managed source and of all subscriptions.
+    Rotation,
+}
+
+impl Step {
+    pub fn label(self) -> String {
+        match self {
+            Self::OutageBegins => "receiver down".into(),
+            Self::OutageEnds => "receiver back".into(),
+            Self::Kill(program) => format!("kill {}", program.name()),
+            Self::Failover => "failover".into(),
+            Self::Rotation => "rotate secrets".into(),
+        }
+    }
+}
+
+#[derive(Debug, Clone, Copy)]
+pub struct Plan {
+    pub duration: Duration,
+    /// The least number of events. If the steps are late, the provider sends more.
+    pub events: u64,
+    /// Also the time between maintenance runs.
+    pub unit: Duration,
+}
+
+impl Plan {
+    pub fn new(options: &Options) -> Self {
+        let duration = MINUTE * options.minutes;
+        let events = options.events.unwrap_or(DEFAULT_RATE * duration.as_secs() as usize) as u64;
+        Self { duration, events, unit: MINUTE.min(duration / UNITS) }
+    }
+
+    /// Whether the run is long enough for the default lease, and for the relay to settle before the second half.
+    pub fn is_full(&self) -> bool {
+        self.unit == MINUTE
+    }
+
+    /// The relay accepts no retention below a minute.
+    pub fn retention(&self) -> Duration {
+        MINUTE.max(2 * self.unit)
+    }
+
+    /// When the provider sends an event, from the start.
+    pub fn due(&self, number: u64) -> Duration {
+        self.duration.mul_f64(number as f64 / self.events as f64)
+    }
+
+    /// The steps in their order. Kills and the failover come early, because a restart would hide a leak. In a full run,
+    /// the outage lasts longer than the retention and the next maintenance run together.
+    pub fn steps(&self) -> Vec<(Duration, Step)> {
+        let early = [
+            (1.0, Step::OutageBegins),
+            (1.5, Step::Rotation),
+            (2.0, Step::Kill(Program::Ingest)),
+            (2.5, Step::Kill(Program::PushWorker)),
+            (3.0, Step::Kill(Program::Subscribe)),
+            (3.5, Step::Kill(Program::Inspector)),
+            (4.5, Step::OutageEnds),
+            (6.0, Step::Failover),
+        ];
+        let rotations = (0..).map(|n| (7.5 + 5.0 * f64::from(n), Step::Rotation));
+        let all = early.into_iter().chain(rotations).map(|(units, step)| (self.unit.mul_f64(units), step));
+        all.take_while(|(at, _)| *at < self.duration).collect()
+    }
+
+    /// The part of `hooks.yaml` that says how long things take. The retries outlast the outage.
+    pub fn settings(&self) -> String {
+        let (retention, unit) = (self.retention().as_secs(), self.unit.as_secs());
+        let retries = format!(", {}s", (unit / 2).max(3)).repeat(98);
+        let short_lease = "lease: 15s, attempt_timeout: 5s, connect_timeout: 5s, margin: 2s, drain: 10s";
+        let lease = if self.is_full() { "" } else { short_lease };
+        format!(
+            "retention: {retention}s\n\
+             push: {{allow_destinations: [loopback], maintenance_every: {unit}s, \
+             retry: {{schedule: [1s{retries}]}}, {lease}}}\n"
+        )
+    }
+}

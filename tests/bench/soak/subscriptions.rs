@@ -1,0 +1,157 @@
+//! The push subscriptions, and receivers that check every request.
+
+use super::event::{BILLING, Event, SHOP, secret};
+use super::ledger::{Ledger, Promise, Run};
+use super::stage::Stage;
+use crate::receiver::{self, header};
+use hooks_testkit::sign::hmac_sha256;
+use serde_json::{Value, json};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
+use std::time::Duration;
+
+/// The ledger whose latency is sampled.
+pub const MEASURED: &str = "push all";
+const SLOW: Duration = Duration::from_millis(300);
+const SCRIPT: &str = "function handler(webhook) {
+  const {number, amount, items} = webhook.payload;
+  webhook.cancel = number % 7 === 0;
+  webhook.payload = {number, cents: amount * 100, items: items.length};
+  return webhook;
+}";
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Kind {
+    All,
+    Slow,
+    Failing,
+    Scripted,
+    Ordered,
+    /// Filters create deliveries in another way, so order is checked for both.
+    OrderedWithFilter,
+}
+
+impl Kind {
+    fn name(self) -> &'static str {
+        match self {
+            Self::All => "all",
+            Self::Slow => "slow",
+            Self::Failing => "failing",
+            Self::Scripted => "scripted",
+            Self::Ordered => "ordered",
+            Self::OrderedWithFilter => "ordered-filtered",
+        }
+    }
+
+    /// The source and the options of `push add`.
+    fn arguments(self, script: &str) -> (&'static str, Vec<&str>) {
+        match self {
+            Self::All | Self::Slow | Self::Failing => (SHOP, vec![]),
+            Self::Scripted => (SHOP, vec!["--where", "amount>=750", "--transform", script]),
+            Self::Ordered => (BILLING, vec!["--ordered"]),
+            Self::OrderedWithFilter => (SHOP, vec!["--where", "type=order.refunded", "--ordered"]),
+        }
+    }
+
+    fn ledger(self) -> Ledger {
+        let new = |promise, wants| Ledger::new(&format!("push {}", self.name()), promise, wants);
+        let shop: fn(Event) -> bool = |event| event.source() == SHOP;
+        match self {
+            Self::All | Self::Slow | Self::Failing => new(Promise::AtLeastOnce, shop),
+            Self::Scripted => new(Promise::AtLeastOnce, |event| {
+                event.source() == SHOP && event.amount() >= 750 && !event.0.is_multiple_of(7)
+            }),
+            Self::Ordered => new(Promise::InOrder, |event| event.source() == BILLING),
+            Self::OrderedWithFilter => new(Promise::InOrder, Event::is_refund),
+        }
+    }
+
+    /// Whether the receiver responds to its request with this number with 500.
+    fn rejects(self, request: u64, is_outage: bool) -> bool {
+        match self {
+            Self::Failing => is_outage || request % 20 == 19,
+            Self::Ordered | Self::OrderedWithFilter => request % 100 == 19,
+            Self::All | Self::Slow | Self::Scripted => false,
+        }
+    }
+
+    fn is_body_right(self, event: Event, body: &[u8]) -> bool {
+        if self != Self::Scripted {
+            return body == event.body();
+        }
+        let expected = json!({"number": event.0, "cents": event.amount() * 100, "items": event.item_count()});
+        serde_json::from_slice::<Value>(body).is_ok_and(|body| body == expected)
+    }
+}
+
+/// A subscription with its receiver.
+#[derive(Debug)]
+pub struct Subscription {
+    pub ledger: Arc<Ledger>,
+    kind: Kind,
+    requests: AtomicU64,
+    /// The newest secret that has signed a request, as its number of rotations.
+    newest_secret: AtomicUsize,
+}
+
+/// Starts the receivers and creates their subscriptions.
+pub async fn create(run: &Arc<Run>, stage: &Stage) -> Vec<Arc<Subscription>> {
+    let (script, secret_file) = (stage.file("script.js", SCRIPT), stage.file("secret", &secret(0)));
+    let mut all = Vec::new();
+    for kind in [Kind::All, Kind::Slow, Kind::Failing, Kind::Scripted, Kind::Ordered, Kind::OrderedWithFilter]
+    {
+        let (ledger, requests, newest_secret) = (Arc::new(kind.ledger()), 0.into(), 0.into());
+        let subscription = Arc::new(Subscription { ledger, kind, requests, newest_secret });
+        all.push(subscription.clone());
+        let run = run.clone();
+        let address = receiver::serve(0, move |head, body| subscription.receive(&run, head, body)).await;
+        let (url, (source, options)) = (format!("http://{address}/"), kind.arguments(&script));
+        let add = ["push", "add", source, &url, "--name", kind.name(), "--secret-file", &secret_file];
+        stage.hooksctl(&[&add[..], &options].concat()).await;
+    }
+    all
+}
+
+impl Subscription {
+    pub fn name(&self) -> &'static str {
+        self.kind.name()
+    }
+
+    /// Fails the run unless the secret of the last rotation has signed a request.
+    pub fn judge_rotation(&self, run: &Run) {
+        if self.newest_secret.load(Ordering::SeqCst) != run.rotations_done.load(Ordering::SeqCst) {
+            run.fail(format!("{}: the newest secret signed no request", self.ledger.name));
+        }
+    }
+
+    /// Returns the time until the response, and its status.
+    fn receive(&self, run: &Run, head: &str, body: &[u8]) -> (Duration, u16) {
+        let request = self.requests.fetch_add(1, Ordering::Relaxed);
+        if self.kind.rejects(request, run.is_outage.load(Ordering::Relaxed)) {
+            return (Duration::ZERO, 500);
+        }
+        if let Err(problem) = self.accept(run, head, body) {
+            run.fail(format!("{}: {problem} in {head:?}", self.ledger.name));
+        }
+        (if self.kind == Kind::Slow { SLOW } else { Duration::ZERO }, 200)
+    }
+
+    fn accept(&self, run: &Run, head: &str, body: &[u8]) -> Result<(), &'static str> {
+        let event = header(head, "x-hooks-delivery-id").and_then(Event::from_id).ok_or("no delivery id")?;
+        let sequence = header(head, "x-hooks-sequence").and_then(|text| text.parse().ok());
+        self.ledger.record(run, event, sequence.ok_or("no sequence")?);
+        let rotations = signing_secret(run, head, body).ok_or("no valid signature")?;
+        self.newest_secret.fetch_max(rotations, Ordering::SeqCst);
+        if self.kind.is_body_right(event, body) { Ok(()) } else { Err("a wrong body") }
+    }
+}
+
+/// The newest secret that has signed the request, as its number of rotations.
+fn signing_secret(run: &Run, head: &str, body: &[u8]) -> Option<usize> {
+    let (time, signatures) = header(head, "x-hooks-signature")?.strip_prefix("t=")?.split_once(',')?;
+    let signed = [time.as_bytes(), b".", body].concat();
+    (0..=run.rotations_begun.load(Ordering::SeqCst)).rfind(|rotations| {
+        let signature = hex::encode(hmac_sha256(secret(*rotations).as_bytes(), &signed));
+        signatures.contains(&format!("v1={signature}"))
+    })
+}
