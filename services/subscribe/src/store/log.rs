@@ -5,6 +5,7 @@ use hooks_api::subscribe::Missed;
 use hooks_core::day::Day;
 use hooks_core::db::{Connection, FromRow};
 use hooks_core::event::Event;
+use hooks_core::event_days::day_after;
 use hooks_verify::{Locations, is_proxy_header};
 use std::borrow::Cow;
 use time::OffsetDateTime;
@@ -26,6 +27,13 @@ hooks_core::statements! {
          from hooks_relay.used_sequences($1, $2, $3::bigint - 1) used
          where not isempty(used)";
     COUNT_AFTER = "select hooks_relay.count_after($1, $2) as count";
+    /// The first stored event of source $1 after sequence $2 that arrived in [$3, $4).
+    FIRST_AFTER =
+        "select sequence
+         from hooks_relay.events
+         where source = $1 and sequence > $2 and received_at >= $3 and received_at < $4
+         order by sequence
+         limit 1";
     /// The locations that the verifiers of source $1 have used.
     LOCATIONS = "select credentials, scheme_headers from hooks_relay.sources where name = $1";
     ERASURE_REVISION = "select change_id from hooks_relay.erasure_revision";
@@ -89,9 +97,24 @@ pub async fn between(
     Ok(Some(Missed { count, first: row.try_get("first")?, last: row.try_get("last")? }))
 }
 
-/// How many events are stored after a sequence.
+/// How many events are stored after a sequence. It counts numbers from the first stored event on, so the result is too
+/// high while retention keeps an expired event for a delivery and has deleted later ones.
 pub async fn count_after(connection: &Connection, source: &str, after: i64) -> Result<i64, Error> {
-    connection.row(COUNT_AFTER, &[&source, &after]).await?.map_or(Ok(0), |row| row.try_get("count"))
+    let Some(first) = first_after(connection, source, after).await? else { return Ok(0) };
+    connection.row(COUNT_AFTER, &[&source, &(first - 1)]).await?.map_or(Ok(0), |row| row.try_get("count"))
+}
+
+/// The first stored event after a sequence. The bounds of a day still include the events that retention has deleted.
+async fn first_after(connection: &Connection, source: &str, mut after: i64) -> Result<Option<i64>, Error> {
+    while let Some(span) = day_after(connection, source, after).await? {
+        let (start, end) = (span.day.start(), span.day.end());
+        if let Some(row) = connection.row(FIRST_AFTER, &[&source, &after, &start, &end]).await? {
+            return row.try_get("sequence").map(Some);
+        }
+        let Some(last) = span.last_sequence else { break };
+        after = last;
+    }
+    Ok(None)
 }
 
 /// A value that changes with every erasure.

@@ -135,3 +135,18 @@ async fn invalid_parameters_are_rejected_by_name() {
         assert_eq!((response.status, response.text().as_str()), (400, text));
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn count_leaves_out_events_that_retention_has_deleted() {
+    let relay = Relay::start().await;
+    let yesterday = now() - time::Duration::days(1);
+    relay.db.execute("select create_events_partition($1)", &[&yesterday.date()]).await;
+    for arrived in [Some(yesterday), Some(yesterday), None, None, None] {
+        relay.writer.append_quietly(&NewEvent { arrived, ..NewEvent::signed(None) }).await;
+    }
+    for (deleted, since, expected) in [(0_i64, 0, 5), (1, 0, 4), (3, 0, 2), (3, 4, 1), (5, 0, 0)] {
+        relay.db.execute("delete from events where sequence <= $1", &[&deleted]).await;
+        let counted = relay.get(&format!("/subscribe/render/count?since={since}")).await.json();
+        assert_eq!(counted["count"], expected, "{deleted} deleted, since {since}");
+    }
+}

@@ -62,6 +62,7 @@ async fn no_statement_plans_more_than_two_of_four_hundred_partitions() {
         ("log::NEWEST", format!("'render', 5, {day}, 1000, 749999, 100000")),
         ("log::EVENT", format!("'render', 5, {day}, 749999")),
         ("log::BODY", format!("'render', 5, {day}")),
+        ("log::FIRST_AFTER", format!("'render', 5, {day}")),
         ("list::LIST_NEWEST", format!("'render', 0, 9, {day}, 50, null, null, null")),
         ("list::LIST_NEWEST", format!("'render', 0, 9, {day}, 50, 'msg_1', null, null")),
         ("list::LIST_OLDEST", format!("'render', 0, 9, {day}, 50, null, 'ping', null")),
