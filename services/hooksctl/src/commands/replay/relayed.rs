@@ -144,8 +144,11 @@ fn report_listeners(source: &str, sent: &Ranges, listeners: usize) {
     match listeners {
         0 => {
             let forward = format!("hooksctl forward {source} --to 3000");
-            let text =
-                format!("Nobody is connected to {source}, so nobody received {source}/{sent}. Connect with");
+            // The subscribe service reports its listeners every five seconds.
+            let text = format!(
+                "{source} has no known listener. Only one that connected in the last five seconds gets \
+                 {source}/{sent}. Connect with"
+            );
             note(&with_commands(&text, &[("", &forward)]));
         }
         1 => done(&format!("{source}/{sent} sent to 1 listener")),
