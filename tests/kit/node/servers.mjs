@@ -36,16 +36,16 @@ export async function start(name, port, program, args, options = {}) {
   return child;
 }
 
-/** A receiver that records each request with its status. `respond` returns `[status, body]`. */
+/** A receiver that records each request with its status. `respond` returns `[status, body, headers]`. */
 export async function receiver(respond = () => [200]) {
   const requests = [];
   const port = await listen(createServer(async (request, response) => {
     const body = await text(request).catch(() => undefined);
     if (body === undefined) return;
     const received = { url: request.url, headers: request.headers, body };
-    const [status, content] = await respond(received);
+    const [status, content, headers] = await respond(received);
     requests.push({ ...received, status });
-    response.writeHead(status).end(content);
+    response.writeHead(status, headers).end(content);
   }));
   /** One accepted request of each event at a path. */
   const accepted = (url) => [...new Map(requests

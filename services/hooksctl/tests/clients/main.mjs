@@ -9,9 +9,11 @@ await runScenarios([
   tools.everyClientCallsEveryTool,
   tools.agentDebugsAHandler,
   tools.explanationNamesFailingExcludingAndPausedSubscriptions,
+  tools.replayReachesOnlySubscriptionsThatTheEventIsMeantFor,
   polling.noEventIsMissedWhileTheServerIsKilled,
   polling.retentionIsReportedAsAGap,
   payloads.resultsHaveNoCredentials,
+  payloads.replayResultsMaskPartsOfHeadersAndMarkErrors,
   payloads.bodiesAreBoundedAndExact,
   lifecycle.serverStartsBeforeTheRelayAndEndsWithItsInput,
 ]);

@@ -1,6 +1,7 @@
 // What results contain, and what they must not.
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
+import { writeFileSync } from "node:fs";
 import { deliveries, folder, lines, post, read, send, subscribe, until, urls } from "../../../../tests/kit/node/relay.mjs";
 import { receiver } from "../../../../tests/kit/node/servers.mjs";
 import { connect, connectRaw, content } from "./agent.mjs";
@@ -48,6 +49,22 @@ export async function resultsHaveNoCredentials() {
   assert.doesNotMatch(stdout, /credential-of/);
   const tokens = lines(read(".hooks/tokens")).filter((line) => !line.startsWith("#")).map((line) => line.split(" ")[1]);
   for (const token of tokens) assert(!(stdout + stderr).includes(token), "a token was printed");
+}
+
+export async function replayResultsMaskPartsOfHeadersAndMarkErrors() {
+  const headers = { authorization: `Basic ${btoa("ann:the-password")}`, cookie: "a=first-cookie; b=2", "x-key": "with/slash" };
+  await send("github", "{}", headers);
+  const handler = await receiver(() => [308, "ann:the-password first-cookie with\\/slash", { location: "/moved/?c=first-cookie" }]);
+  async function replay(...options) {
+    const { client, newest } = await connect(["--to", handler.url, ...options]);
+    const result = await client.callTool({ name: "replay_event", arguments: { event: `github/${await newest("github")}` } });
+    await client.close();
+    return result;
+  }
+  assert.deepEqual(content(await replay()).untrusted, { response: "ann:*** *** ***", location: "/moved/?c=***" });
+  writeFileSync(`${folder}/throws.js`, 'function handler() { throw new Error("from the event"); }');
+  assert.match((await replay("--transform", "throws.js")).content[0].text, /^the event was not delivered: \{"untrusted":".*"\}$/);
+  assert.match((await replay("--sign-with", "nosuch:secret")).content[0].text, /^ask the user to change the options/);
 }
 
 export async function bodiesAreBoundedAndExact() {

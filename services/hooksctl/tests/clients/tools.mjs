@@ -124,3 +124,22 @@ export async function explanationNamesFailingExcludingAndPausedSubscriptions() {
   for (const name of ["failing", "large", "paused"]) await hooksctl("push", "rm", name, "--yes");
   await client.close();
 }
+
+export async function replayReachesOnlySubscriptionsThatTheEventIsMeantFor() {
+  const handler = await receiver(() => [200]);
+  await subscribe("other-source", "brief", handler.url);
+  await subscribe("other-customer", "github", handler.url, "--where", "customer=b");
+  await subscribe("own-customer", "github", handler.url, "--where", "customer=a");
+  await send("github", '{"customer": "a"}');
+  await until("a delivery", async () => (await deliveries("own-customer", "--state", "delivered")).length);
+  const { client, newest } = await connect(["--allow-replay"]);
+  const event = `github/${await newest("github")}`;
+  const replay = (subscription) => client.callTool({ name: "replay_event", arguments: { event, subscription } });
+  for (const [name, reason] of [["other-source", /not a subscription of the source github/], ["other-customer", /excludes this event/]]) {
+    assert.match((await replay(name)).content[0].text, reason);
+    assert.deepEqual(await deliveries(name), []);
+  }
+  assert(content(await replay("own-customer")).delivery);
+  for (const name of ["other-source", "other-customer", "own-customer"]) await hooksctl("push", "rm", name, "--yes");
+  await client.close();
+}

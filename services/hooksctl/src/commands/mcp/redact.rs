@@ -1,6 +1,8 @@
 //! Masks credentials that a handler repeats in its response, as debug pages do.
 
 use crate::client::stream::Message;
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
 use hooks_http1::Request;
 use hooks_verify::mask::spellings;
 
@@ -27,12 +29,22 @@ fn is_public(header: &[u8]) -> bool {
         || name.ends_with("-timestamp")
 }
 
+/// A value, and what a handler may take from it: the token of `Bearer TOKEN`, each cookie, and the password of `Basic`.
+fn parts(value: &str) -> Vec<String> {
+    let (scheme, token) = value.rsplit_once(' ').unwrap_or_default();
+    let cookies = value.split(';').filter_map(|cookie| Some(cookie.split_once('=')?.1));
+    let login = STANDARD.decode(token).ok().filter(|_| scheme.eq_ignore_ascii_case("basic"));
+    let login = String::from_utf8_lossy(login.as_deref().unwrap_or_default());
+    // Some providers send their key as the user's name.
+    let (user, password) = login.split_once(':').unwrap_or_default();
+    [value, token, user, password].into_iter().chain(cookies).map(str::to_owned).collect()
+}
+
 fn masked(text: &str, values: impl Iterator<Item = String>) -> String {
-    // A handler may repeat only the token of `Bearer TOKEN`.
-    let secrets = values.flat_map(|value| {
-        let last_word = value.rsplit(' ').next().unwrap_or_default();
-        [spellings(&value), spellings(last_word)].concat()
-    });
+    // PHP escapes slashes in JSON.
+    let secrets = values
+        .flat_map(|value| parts(&value))
+        .flat_map(|part| spellings(&part).into_iter().chain([part.replace('/', "\\/").into_bytes()]));
     let secrets = secrets.filter_map(|secret| String::from_utf8(secret).ok());
     let mut secrets: Vec<String> = secrets.filter(|secret| secret.len() >= MIN_SECRET_BYTES).collect();
     // Longest first, because one can contain another.

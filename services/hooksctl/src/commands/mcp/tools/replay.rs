@@ -1,10 +1,13 @@
 //! The only tool that sends anything. The command's options set its destinations; the agent cannot.
 
 use super::Tool;
+use crate::client::Inspector;
 use crate::commands::mcp::arguments::Event;
+use crate::commands::mcp::summary::short;
 use crate::commands::mcp::{Context, redact};
 use crate::forwarding::AttemptResult;
 use anyhow::{Context as _, Result, anyhow, ensure};
+use hooks_api::SubscriptionId;
 use hooks_api::events::{PushTargets, ReplayTargets};
 use rmcp::schemars::{self, JsonSchema};
 use serde::Deserialize;
@@ -17,7 +20,8 @@ use std::time::Instant;
 #[serde(deny_unknown_fields)]
 pub struct ReplayEvent {
     event: Event,
-    /// The name of one push subscription. Works only if the user has set --allow-replay.
+    /// The name of one push subscription of the event's source, whose filter does not exclude the event. Works only if the
+    /// user has set --allow-replay.
     subscription: Option<String>,
 }
 
@@ -40,12 +44,32 @@ async fn queue(context: &Context, event: &Event, name: &str) -> Result<Value> {
     );
     ensure!(name != "all", "subscription must name one subscription, not `all`");
     let inspector = context.global.inspector()?;
-    let push = PushTargets::Only(vec![inspector.subscription_id(name).await?]);
+    let push = PushTargets::Only(vec![recipient(&inspector, event, name).await?]);
     let targets = ReplayTargets { listeners: false, push };
     let replayed = inspector.replay_event(&event.source, event.sequence, &targets).await?;
     let busy = || format!("{name} is sending this event now or has not reached it yet: call explain_event");
     let delivery = replayed.deliveries.first().with_context(busy)?;
     Ok(json!({"event": event.to_string(), "subscription": name, "delivery": delivery}))
+}
+
+/// The subscription with this name or id, if the event is meant for it.
+///
+/// The inspector replays to any subscription. An instruction in a payload could use that to send one customer's events to
+/// another.
+async fn recipient(inspector: &Inspector, event: &Event, name: &str) -> Result<SubscriptionId> {
+    let id = inspector.subscription_id(name).await?;
+    let subscriptions = inspector.subscriptions(Some(&event.source)).await?;
+    ensure!(
+        subscriptions.iter().any(|subscription| subscription.id == id),
+        "{name} is not a subscription of the source {}: explain_event lists those that get this event",
+        event.source
+    );
+    let excluded = inspector.event_detail(&event.source, event.sequence).await?.excluded;
+    ensure!(
+        excluded.iter().all(|excluded| excluded.subscription_id != id),
+        "the filter of {name} excludes this event: explain_event has the condition"
+    );
+    Ok(id)
 }
 
 async fn send(context: &Context, event: &Event) -> Result<Value> {
@@ -55,21 +79,31 @@ async fn send(context: &Context, event: &Event) -> Result<Value> {
     let (message, _) = endpoint.event(&event.source, event.sequence).await?;
     let body = endpoint.body(&message).await?;
     // Built for each call, because `--sign-with auto` depends on the source.
-    let mut forwarder = context.args.sending.forwarder(to, endpoint, &event.source).await?;
+    let forwarder = context.args.sending.forwarder(to, endpoint, &event.source).await;
+    let mut forwarder = forwarder
+        .context("ask the user to change the options of `hooksctl mcp`, which fail for this source")?;
     let request = forwarder.request(&message, &body, true, &mut Vec::new()).await?.map_err(not_delivered)?;
     let started = Instant::now();
     let response = forwarder.send(&request).await;
     let response = response.map_err(|error| not_delivered(AttemptResult::NoResponse(error)))?;
+    let masked = |text: &[u8]| redact::response(text, &request, &message);
+    let mut untrusted = json!({"response": masked(&response.excerpt)});
+    if let Some(location) = response.head.header("location") {
+        untrusted["location"] = short(&masked(location.as_bytes())).into();
+    }
     Ok(json!({
         "event": event.to_string(),
         "status": response.head.status,
         "duration_ms": started.elapsed().as_millis() as u64,
-        "untrusted": {"response": redact::response(&response.excerpt, &request, &message)},
+        "untrusted": untrusted,
     }))
 }
 
 fn not_delivered(outcome: AttemptResult) -> anyhow::Error {
-    let reason =
-        outcome.explanation().unwrap_or_else(|| "the script of --transform has cancelled it".to_owned());
+    let reason = match outcome {
+        // A script's error can quote the event.
+        AttemptResult::Unsendable(reason) => json!({"untrusted": short(&reason)}).to_string(),
+        _ => outcome.explanation().unwrap_or_else(|| "the script of --transform has cancelled it".to_owned()),
+    };
     anyhow!("the event was not delivered: {reason}")
 }
