@@ -2,7 +2,7 @@
 
 use crate::Secret;
 use crate::request::recorded::OwnedRequest;
-use crate::{ChallengeResponse, ExposeSecret as _, Reason, Settings, Verdict, Verifier};
+use crate::{ChallengeResponse, ExposeSecret as _, Message, Reason, Settings, Signer, Verdict, Verifier};
 use serde_json::{Value, json};
 use time::OffsetDateTime;
 use time::macros::datetime;
@@ -127,6 +127,34 @@ fn x_handshake_does_not_sign_possible_events() {
     {
         assert_eq!(rejected(&settings, &at(bad)), Reason::Malformed, "{bad}");
     }
+    // Frameworks read a form into the same object as JSON.
+    for form in ["for_user_id%3D1", "a%26b", "a%255B0%255D"] {
+        assert_eq!(rejected(&settings, &at(form)), Reason::Malformed, "{form}");
+    }
+    assert_eq!(response(&settings, &at("YW%2B%2FYg%3D%3D")).kind, "hmac");
+}
+
+/// Otherwise, during a rotation, the old secret could obtain signatures of the new one for any time.
+#[test]
+fn zoom_handshake_does_not_sign_possible_events() {
+    let settings = settings(json!("zoom"), &["new", "old"]);
+    let signer = Signer::new(&json!("zoom"), &Secret::from("old")).unwrap();
+    let with = |token: &str| {
+        let body = json!({"event": "endpoint.url_validation", "payload": {"plainToken": token}}).to_string();
+        let message = Message {
+            method: "POST",
+            url: "https://relay.example/in",
+            body: body.as_bytes(),
+            id: "",
+            event_type: None,
+            now: NOW,
+        };
+        let headers = signer.sign(&message).unwrap().headers.into_iter();
+        let headers = headers.map(|(name, value)| (name.into(), value.into())).collect();
+        OwnedRequest { headers, ..request("POST", "/in", &[], &body) }
+    };
+    assert_eq!(response(&settings, &with("qgg8vlvZRS6UYooatFL8Aw")).kind, "hmac");
+    assert_eq!(rejected(&settings, &with(r#"v0:1800000000:{"event":"forged"}"#)), Reason::Malformed);
 }
 
 #[test]
