@@ -23,6 +23,8 @@ pub const DEVICE_START: Limit = Limit { name: "device-start", burst: 10, seconds
 pub const DEVICE_POLL: Limit = Limit { name: "device-poll", burst: 60, seconds: 1 };
 pub const DEVICE_APPROVE: Limit = Limit { name: "device-approve", burst: 10, seconds: 6 };
 
+/// Audit rows for sign-ins beyond the limits above, for each address. Anyone can send as many as they like.
+pub const LIMITED_LOGIN: Limit = Limit { name: "limited-login", burst: 1, seconds: 60 };
 /// Audit rows per reason, for each known token or for each address.
 pub const REJECTED_TOKEN: Limit = Limit { name: "refused-token", burst: 1, seconds: 60 };
 /// Audit rows for unknown tokens from all addresses together.

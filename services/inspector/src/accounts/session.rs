@@ -75,7 +75,9 @@ pub async fn sign_in(
         rate_limit::take(&db, rate_limit::LOGIN_ACCOUNT, &account).await
     };
     if let Err(error) = limited.await {
-        record_rejection(&db, incoming, &account, "rate_limited").await?;
+        if rate_limit::take(&db, rate_limit::LIMITED_LOGIN, &address).await.is_ok() {
+            record_rejection(&db, incoming, &account, "rate_limited").await?;
+        }
         return Err(error);
     }
     let found = store::users::by_email(&db, &account).await?;

@@ -113,6 +113,25 @@ async fn password_guessing_is_limited_per_account_across_addresses() {
 }
 
 #[tokio::test]
+async fn sign_ins_beyond_the_limit_do_not_fill_the_audit_log() {
+    let app = TestApp::open().await;
+    let body = json!({"email": "ada@example.com", "password": "guess guess guess"});
+    let sign_in = async || app.call(As::Nobody, "POST", "/api/auth/login", body.clone()).await.status;
+    for _ in 0..100 {
+        if sign_in().await == 429 {
+            break;
+        }
+    }
+    // No attempt is regained, however slow the machine is.
+    app.db.execute("update rate_limits set full_at = full_at + interval '1 hour'", &[]).await;
+    for _ in 0..5 {
+        assert_eq!(sign_in().await, 429);
+    }
+    let rows = app.db.query("select id from audit where details->>'reason' = 'rate_limited'", &[]).await;
+    assert_eq!(rows.len(), 1);
+}
+
+#[tokio::test]
 async fn password_guessing_is_limited_per_address_across_accounts_and_instances() {
     let app = TestApp::open_with("trusted_proxies: [127.0.0.1]").await;
     let second = hooks_inspector::app::build(
