@@ -5,6 +5,8 @@ use clap::CommandFactory as _;
 use hooks_core::Secret;
 use hooks_core::dev::{in_compose, is_development};
 use std::borrow::Cow;
+use std::os::unix::fs::MetadataExt as _;
+use std::path::Path;
 use url::Url;
 
 /// Without these files, a command would replace production with the development services.
@@ -29,6 +31,13 @@ pub fn token(role: ServiceKind, base: &Url) -> Option<Secret> {
 pub fn published(role: ServiceKind, base: &Url) -> Option<Url> {
     let name = format!("HOOKS_DEV_{}_URL", role.name().to_uppercase());
     Url::parse(&variable(&name).filter(|_| is_own(role, base))?).ok()
+}
+
+/// Whether a file would be deleted with the container, because its folder is not on a mounted volume.
+pub fn is_lost_with_container(file: &Path) -> bool {
+    let device = |folder: &Path| folder.metadata().ok().map(|metadata| metadata.dev());
+    let Ok(file) = std::path::absolute(file) else { return false };
+    in_compose() && file.parent().and_then(device) == device(Path::new("/"))
 }
 
 /// Advice with its commands as the user must type them.

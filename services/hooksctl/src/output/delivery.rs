@@ -3,8 +3,12 @@
 use super::{Mark, Paint, is_unicode, printable};
 use hooks_api::push::{Attempt, Delivery, LastOutcome, SubscriptionTest};
 use hooks_api::{DeliveryState, ErrorKind, SubscriptionState};
+use hooks_core::dev::COMPOSE_HOST;
 use reqwest::StatusCode;
 use std::fmt;
+
+/// Most development servers listen on localhost by default, where a container on Linux cannot reach them.
+const LISTEN_FOR_CONTAINERS: &str = " On Linux, the receiver must listen on 0.0.0.0, not only on localhost.";
 
 /// The event: `demo/2`.
 pub fn event_name(delivery: &Delivery) -> String {
@@ -79,7 +83,9 @@ impl RequestResult<'_> {
             (None | Some(LastOutcome::Succeeded), ..) => String::new(),
             (_, Some(_), _, Some(host)) => format!("{host} responded with {self}."),
             (_, None, Some(ErrorKind::ConnectionRefused), Some(host)) => {
-                format!("Connection refused by {host}.")
+                let is_from_container = host.split(':').next() == Some(COMPOSE_HOST);
+                let hint = if is_from_container { LISTEN_FOR_CONTAINERS } else { "" };
+                format!("Connection refused by {host}.{hint}")
             }
             _ => {
                 let mut text = format!("{self}.");
@@ -143,6 +149,7 @@ mod tests {
             RequestResult { error_kind: Some(ErrorKind::ConnectionRefused), error: Some("x"), ..unknown };
         assert_eq!(refused.to_string(), "connection refused");
         assert_eq!(refused.sentence(URL), "Connection refused by shop.example:3000.");
+        assert!(refused.sentence("http://host.docker.internal:3000").contains("must listen on 0.0.0.0"));
     }
 
     #[test]

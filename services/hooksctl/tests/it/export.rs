@@ -203,3 +203,11 @@ async fn token_for_another_source_finds_and_exports_nothing() {
         "an empty file means that nothing matches"
     );
 }
+
+#[tokio::test]
+async fn export_refuses_a_file_that_would_be_deleted_with_its_container() {
+    let relay = Relay::start().await;
+    let export = ["events", "export", "demo", "--output", "/demo.jsonl"];
+    let output = relay.run_with(&export, &[("HOOKS_COMPOSE_BIND", "127.0.0.1")]).await;
+    assert_says(&output, 2, &["--output", "deleted with this container", "> FILE"]);
+}

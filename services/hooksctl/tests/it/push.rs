@@ -2,7 +2,7 @@
 
 use hooks_testkit::port;
 use hooks_testkit::process::run;
-use hooks_testkit::receiver::Receiver;
+use hooks_testkit::receiver::{Receiver, Script};
 use hooks_testkit::until;
 use serde_json::json;
 
@@ -238,4 +238,19 @@ async fn stored_filter_keeps_every_digit() {
     context.relay.store("rounded", br#"{"id":100000000000000000000000}"#).await;
     context.relay.store("exact", wanted).await;
     assert_eq!(receiver.wait_for(1, TIMEOUT).await[0].body[..], wanted[..]);
+}
+
+#[tokio::test]
+async fn disabled_subscription_shows_how_to_resume_it() {
+    let context = TestContext::start("").await;
+    let receiver = Receiver::start().await;
+    receiver.respond("/", Script::status(410));
+    context.add("shop", &receiver.url("/"), &[]).await;
+    context.relay.store("one", b"{}").await;
+    let disabled = async || {
+        let shown = context.run(&["push", "show", "shop"]).await.expect_success().stdout;
+        if shown.contains("Disabled") { Ok(shown) } else { Err(shown) }
+    };
+    let shown = until(TIMEOUT, "the subscription to be disabled", disabled).await;
+    assert!(shown.contains("hooksctl push resume shop"), "{shown}");
 }

@@ -185,6 +185,9 @@ pub async fn print(global: &Global, inspector: &Inspector, subscription: &Subscr
             format!("hooksctl deliveries retry --subscription {} --state pending --yes", quoted(&name));
         line(&step("Send the backlog now", &retry))?;
     }
+    if subscription.state == SubscriptionState::Disabled {
+        line(&step("After you fix the cause", &format!("hooksctl push resume {}", quoted(&name))))?;
+    }
     line("")?;
     let window = window::describe(subscription.window.into(), subscription.window_reason);
     facts(&[

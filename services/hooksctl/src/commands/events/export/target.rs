@@ -1,5 +1,6 @@
 //! Where an export goes, and where it continues in a file that an earlier run has left.
 
+use crate::dev::compose::is_lost_with_container;
 use crate::error::CommandError;
 use crate::output::raw;
 use anyhow::{Context as _, Result};
@@ -108,6 +109,9 @@ impl OutputFile {
         let invalid = |problem: &str| CommandError::usage(format!("--output: {} {problem}", path.display()));
         if path == Path::new("-") {
             return Err(invalid("is not a file; omit the option to write to standard output"));
+        }
+        if is_lost_with_container(path) {
+            return Err(invalid("would be deleted with this container; use `> FILE` instead of the option"));
         }
         let is_new = !path.is_symlink() && !path.exists();
         let file = File::options().read(true).append(true).create(true).mode(0o600).open(path);
