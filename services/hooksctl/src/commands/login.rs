@@ -15,17 +15,12 @@ use std::time::Duration;
 
 /// Sign in to a relay
 ///
-/// Shows a code that you confirm in a browser, where you also choose the permissions. hooksctl stores the token in
+/// Shows a code that you confirm in a browser. The token can read all your sources. hooksctl stores it in
 /// ~/.config/hooks/logins and uses it for this inspector if HOOKS_TOKEN is not set.
 ///
 /// Talks to the inspector.
 #[derive(Debug, clap::Args)]
 pub struct LoginArgs {
-    /// Request access to a source
-    ///
-    /// Repeat the option or separate names by commas.
-    #[arg(long = "scope", short = 's', value_delimiter = ',', value_name = "SOURCE")]
-    scopes: Vec<String>,
     /// Request the permissions of an administrator
     #[arg(long)]
     admin: bool,
@@ -45,11 +40,8 @@ pub struct WhoamiArgs {}
 
 pub async fn login(global: &Global, args: LoginArgs) -> Result<()> {
     let inspector = global.inspector()?;
-    let mut scopes = args.scopes;
-    // Without this scope, the token could not request its own account.
-    scopes.push("account".to_owned());
-    let started =
-        inspector.start_pairing(&StartPairingRequest { scopes: Some(scopes), admin: args.admin }).await?;
+    let request = StartPairingRequest { scopes: Some(vec!["account".to_owned()]), admin: args.admin };
+    let started = inspector.start_pairing(&request).await?;
     let paint = Paint::stderr();
     note(&format!("Open {}", paint.paint(Colour::Name, &printable(&started.verification_uri_complete))));
     note(&format!("and confirm the code {}", paint.paint(Colour::Strong, &printable(&started.user_code))));

@@ -81,7 +81,7 @@ async fn arguments_are_checked_before_any_request() {
 /// Options with the same meaning have the same name everywhere.
 #[tokio::test]
 async fn options_have_the_same_names_in_all_commands() {
-    let cases: [(&[&str], &[&str]); 12] = [
+    let cases: [(&[&str], &[&str]); 11] = [
         (&["audit"], &["--from <TIME>", "--until <TIME>"]),
         (&["events", "list"], &["--from <TIME>", "--until <TIME>"]),
         (&["deliveries", "show"], &["-s, --subscription <NAME>"]),
@@ -91,7 +91,6 @@ async fn options_have_the_same_names_in_all_commands() {
         (&["invite", "create"], &["-s, --scope <", "--expires-in <DURATION>"]),
         (&["admin", "init"], &["--expires-in <DURATION>"]),
         (&["user", "update"], &["-s, --scope <"]),
-        (&["login"], &["-s, --scope <"]),
         (&["token", "list"], &["--all"]),
         (&["invite", "list"], &["--all"]),
     ];

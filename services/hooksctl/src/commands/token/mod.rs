@@ -27,6 +27,7 @@ pub enum Command {
 ///
 /// A listener token receives the events of the sources in its scopes, and a publish token publishes events to them.
 /// A personal token (pat) also reads them in the inspector. `--scope admin` may do everything except publishing.
+/// If a member creates a personal token, it can read all their sources.
 ///
 /// Talks to the database if HOOKS_DATABASE_URL is set, otherwise to the inspector.
 #[derive(Debug, clap::Args)]
