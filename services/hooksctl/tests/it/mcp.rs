@@ -197,6 +197,22 @@ async fn listener_token_searches_and_waits_but_cannot_explain() {
 }
 
 #[tokio::test]
+async fn deliveries_of_an_unknown_source_are_an_error() {
+    let context = TestContext::start("").await;
+    let mut agent = Agent::as_admin(&context, &[]).await;
+    assert_eq!(agent.call("list_deliveries", json!({"source": "demo"})).await["deliveries"], json!([]));
+    agent.assert_fails("list_deliveries", json!({"source": "nosuch"}), "nosuch").await;
+}
+
+#[tokio::test]
+async fn wait_without_a_relay_says_where_to_continue() {
+    let server = format!("http://127.0.0.1:{}", port::free());
+    let mut agent =
+        Agent::start(vec![("HOOKS_SERVER", server), ("HOOKS_TOKEN", ADMIN.to_owned())], &[]).await;
+    agent.assert_fails("wait_for_event", json!({"source": "demo", "after": 7}), "with 7 as `after`").await;
+}
+
+#[tokio::test]
 async fn erased_events_are_skipped_without_a_gap() {
     let context = TestContext::start("").await;
     store(&context.relay, 3).await;

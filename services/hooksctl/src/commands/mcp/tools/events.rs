@@ -6,7 +6,7 @@ use crate::commands::mcp::arguments::{Event, Limit, Search, Sequence, Source};
 use crate::commands::mcp::cursor::Reader;
 use crate::commands::mcp::summary::{Summary, short};
 use crate::commands::mcp::{Context, MAX_WAITS, body};
-use crate::error::is_erased;
+use crate::error::{Exit, is_erased};
 use anyhow::{Result, anyhow, ensure};
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use hooks_api::subscribe::EventQuery;
@@ -162,15 +162,24 @@ impl Tool for WaitForEvent {
         let _permit = context.waits.try_acquire().map_err(busy)?;
         let (endpoint, search) = (context.global.subscribe()?, self.r#where.map(String::from));
         let reader = Reader { endpoint: &endpoint, source: &self.source, search, from: None, limit: 1 };
-        wait(&reader, self.after.map(|after| after.0), Instant::now() + Duration::from_secs(seconds)).await
+        let deadline = Instant::now() + Duration::from_secs(seconds);
+        let after = match self.after {
+            Some(after) => after.0,
+            None => endpoint.newest(&self.source).await?,
+        };
+        wait(&reader, after, deadline).await.map_err(|error| match Exit::from(&error) {
+            Exit::NotFound | Exit::Rejected | Exit::Usage => error,
+            _ => error
+                .context(format!("the wait failed; to miss no event, call again with {after} as `after`")),
+        })
     }
 }
 
-async fn wait(reader: &Reader<'_>, mut after: Option<i64>, deadline: Instant) -> Result<Value> {
+async fn wait(reader: &Reader<'_>, mut after: i64, deadline: Instant) -> Result<Value> {
     let mut truncated = false;
     loop {
-        let batch = reader.read(after).await?;
-        (after, truncated) = (Some(batch.cursor), truncated || batch.truncated);
+        let batch = reader.read(Some(after)).await?;
+        (after, truncated) = (batch.cursor, truncated || batch.truncated);
         let event = match batch.events.first() {
             Some(listed) => fetch_listed(reader, listed.sequence).await?,
             None => None,

@@ -50,6 +50,10 @@ impl Tool for ListDeliveries {
             ..DeliveryQuery::default()
         };
         let (deliveries, has_more) = inspector.deliveries(&query)?.take(limit.into()).await?;
+        // The list of an unknown source is empty too.
+        if let Some(source) = self.source.as_ref().filter(|_| deliveries.is_empty()) {
+            inspector.source(source).await?;
+        }
         Ok(json!({"deliveries": deliveries.iter().map(delivery).collect::<Vec<_>>(), "has_more": has_more}))
     }
 }
