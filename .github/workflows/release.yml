@@ -87,6 +87,8 @@ jobs:
     permissions:
       contents: write
       packages: write
+      id-token: write
+      attestations: write
     env:
       VERSION: ${{ needs.prepare.outputs.version }}
       IMAGE: ${{ needs.prepare.outputs.image }}
@@ -107,6 +109,12 @@ jobs:
       - run: |
           .ci/release assemble "$REPOSITORY/releases/download/v$VERSION"
           .ci/release notes "$REPOSITORY" "$IMAGE" | tee "$GITHUB_STEP_SUMMARY" > target/notes.md
+
+      # Private repositories can store attestations only with GitHub Enterprise Cloud.
+      - if: github.event_name == 'push' && !github.event.repository.private
+        uses: actions/attest-build-provenance@v3
+        with:
+          subject-path: target/publish/*
 
       - name: Unpack the programs for the images
         run: |
