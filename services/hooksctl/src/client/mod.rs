@@ -162,7 +162,7 @@ fn no_token(endpoint: &Endpoint) -> String {
     let service = endpoint.service;
     let login = format!("hooksctl login --server {}", endpoint.base);
     let (way, commands) = match service {
-        ServiceKind::Inspector => ("sign in", vec![("sign in", "hooksctl login")]),
+        ServiceKind::Inspector => ("sign in, or set HOOKS_TOKEN", vec![("sign in", "hooksctl login")]),
         ServiceKind::Ingest => (
             "use a publish token",
             vec![("create a token", create_token(service)), ("and use it", "export HOOKS_TOKEN=…")],
