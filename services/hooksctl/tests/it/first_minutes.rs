@@ -70,10 +70,8 @@ Try it in another terminal:
 
 Ctrl-C stops everything. Your data stays in .hooks/.";
     let lines: Vec<&str> = text.lines().map(str::trim_end).collect();
-    assert!(
-        lines[0].starts_with("✓ Ready in ") && lines[0].ends_with("hooks 0.0.0, PostgreSQL 00"),
-        "{text}"
-    );
+    let versions = masked(concat!("hooks ", env!("CARGO_PKG_VERSION"), ", PostgreSQL 15"));
+    assert!(lines[0].starts_with("✓ Ready in ") && lines[0].ends_with(&versions), "{text}");
     assert!(lines.join("\n").contains(expected), "{text}");
 
     // Any request is accepted, also twice.
