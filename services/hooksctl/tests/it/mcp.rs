@@ -30,6 +30,8 @@ impl Agent {
         let mut server = command
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
+            // The log only repeats the errors in the responses.
+            .stderr(Stdio::null())
             .kill_on_drop(true)
             .spawn()
             .expect("hooksctl");
