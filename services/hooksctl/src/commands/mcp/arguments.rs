@@ -87,7 +87,8 @@ impl TryFrom<String> for Search {
         if text.len() > MAX_SEARCH_BYTES || text.contains('\0') {
             return Err(format!("must have at most {MAX_SEARCH_BYTES} bytes, and no NUL character").into());
         }
-        EventSearch::parse(&text).map_err(|errors| errors.to_string())?;
+        // The caller names the argument.
+        EventSearch::parse(&text).map_err(|errors| errors.to_string().replacen("where: ", "", 1))?;
         Ok(Self(text))
     }
 }
