@@ -37,7 +37,7 @@ grant select on hooks_relay.renewing_subscriptions to PREFIX_ingest, PREFIX_insp
 grant select, insert, update on hooks_relay.recoveries to PREFIX_ingest;
 grant select, insert, update, delete on hooks_relay.redelivery_requests to PREFIX_ingest;
 grant execute on function hooks_relay.ensure_events_partition, hooks_relay.raise_heads, hooks_relay.record_duplicate,
-    hooks_relay.append_system_event, hooks_relay.publish_scopes
+    hooks_relay.append_system_event, hooks_relay.report_outage, hooks_relay.publish_scopes
     to PREFIX_ingest;
 
 grant select on hooks_relay.events, hooks_relay.duplicates, hooks_relay.replay_requests, hooks_relay.replay_head
@@ -53,7 +53,7 @@ grant select on hooks_relay.events, hooks_relay.duplicates, hooks_relay.listener
     to PREFIX_inspector;
 grant select on hooks_relay.rejected_requests to PREFIX_inspector;
 grant select (source, captured_at, renewable_until) on hooks_relay.captured_secrets to PREFIX_inspector;
-grant select on hooks_relay.outboxes to PREFIX_inspector;
+grant select on hooks_relay.outboxes, hooks_relay.store_problems to PREFIX_inspector;
 grant select (source, ran_at, problem) on hooks_relay.recoveries to PREFIX_inspector;
 grant update (renewable_until) on hooks_relay.captured_secrets to PREFIX_inspector;
 grant select, insert on hooks_relay.replay_requests to PREFIX_inspector;

@@ -92,6 +92,10 @@ tests:
       - {series: 'pg_up{job="hooks-postgres"}', values: '1x60'}
       - {series: 'hooks_ready{service="ingest", instance="a", condition="database"}', values: '1x60'}
       - {series: 'hooks_ingest_requests_total{source="github", outcome="stored"}', values: '0+60x60'}
+      # A failover of half a minute, in which nothing was lost.
+      - {series: 'hooks_ingest_outage_seconds{instance="a"}', values: '0x49 32 0x9'}
+      - {series: 'hooks_ingest_outage_webhooks_total{outcome="stored"}', values: '0x49 101x10'}
+      - {series: 'hooks_ingest_outage_webhooks_total{outcome="expired"}', values: '0x60'}
       - {series: 'hooks_ingest_requests_total{source="github", outcome="bad_signature"}', values: '0+1x60'}
       - {series: 'hooks_push_oldest_due_seconds{instance="c"}', values: '3x60'}
       - {series: 'hooks_push_due_deliveries{instance="c"}', values: '20x60'}
@@ -104,6 +108,8 @@ tests:
       - {eval_time: 50m, alertname: HooksServiceAbsent}
       - {eval_time: 50m, alertname: HooksServiceDown}
       - {eval_time: 50m, alertname: HooksNotReady}
+      - {eval_time: 50m, alertname: HooksIngestCannotStore}
+      - {eval_time: 55m, alertname: HooksWebhooksDropped}
       - {eval_time: 50m, alertname: HooksIngestUnavailable}
       - {eval_time: 50m, alertname: HooksRefusalsHigh}
       - {eval_time: 50m, alertname: HooksDeliveriesOverdue}
@@ -124,7 +130,24 @@ tests:
       - {series: 'hooks_ready{service="ingest", instance="a", condition="schema"}', values: '1x30'}
       - {series: 'hooks_ingest_requests_total{source="github", outcome="stored"}', values: '0+60x10 600x20'}
       - {series: 'hooks_ingest_requests_total{source="github", outcome="unavailable"}', values: '0x10 0+60x20'}
+      - {series: 'hooks_ingest_outage_seconds{instance="a"}', values: '0x10 60+60x19'}
+      - {series: 'hooks_ingest_outage_webhooks_total{outcome="expired"}', values: '0x15 3x14'}
     alert_rule_test:
+      - eval_time: 12m
+        alertname: HooksIngestCannotStore
+        exp_alerts:
+          - exp_labels: {severity: page, instance: a}
+            exp_annotations:
+              summary: Ingest at a has been unable to store events for 2m 0s
+              action: "Run hooksctl doctor to see why. Do not restart ingest: it holds webhooks in memory."
+      - {eval_time: 15m, alertname: HooksWebhooksDropped}
+      - eval_time: 16m
+        alertname: HooksWebhooksDropped
+        exp_alerts:
+          - exp_labels: {severity: ticket}
+            exp_annotations:
+              summary: Ingest has dropped webhooks, or could not hold them, while it was unable to store events
+              action: "The event ingest.recovered on hooks.system names their sources. Resend them at providers that do not retry."
       - eval_time: 16m
         alertname: HooksNotReady
         exp_alerts:

@@ -32,6 +32,21 @@ groups:
           summary: "{{ $labels.service }} at {{ $labels.instance }} is not ready: {{ $labels.condition }}"
           action: "Its /readyz explains why."
 
+      - alert: HooksIngestCannotStore
+        # Ingest stays ready for five minutes of an outage. An ordinary failover is over before this fires.
+        expr: max by (instance) (hooks_ingest_outage_seconds) > 60
+        labels: {severity: page}
+        annotations:
+          summary: "Ingest at {{ $labels.instance }} has been unable to store events for {{ $value | humanizeDuration }}"
+          action: "Run hooksctl doctor to see why. Do not restart ingest: it holds webhooks in memory."
+
+      - alert: HooksWebhooksDropped
+        expr: sum(increase(hooks_ingest_outage_webhooks_total{outcome!~"stored|duplicate"}[15m])) > 0
+        labels: {severity: ticket}
+        annotations:
+          summary: "Ingest has dropped webhooks, or could not hold them, while it was unable to store events"
+          action: "The event ingest.recovered on hooks.system names their sources. Resend them at providers that do not retry."
+
       - alert: HooksIngestUnavailable
         # These events may not be stored. Providers retry, but only for hours rather than days.
         expr: |

@@ -55,6 +55,7 @@ spec:
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
+          # Succeeds for the first five minutes of a database outage, so that ingest gets the webhooks that it can hold.
           readinessProbe:
             httpGet: {path: /readyz, port: admin}
             periodSeconds: 5

@@ -7,6 +7,8 @@ use crate::head::{self, TappedStream};
 use crate::lane::notifier::Notifier;
 use crate::lane::{LaneSettings, Lanes};
 use crate::metrics::Metrics;
+use crate::outage::Outages;
+use crate::outage::report::Reporter;
 use crate::outbox::{self, Movers};
 use crate::publish;
 use crate::ready;
@@ -20,7 +22,8 @@ use actix_http::{ConnectionType, HttpService};
 use actix_service::{ServiceFactoryExt, fn_service, map_config};
 use actix_web::dev::{AppConfig, Server, ServerHandle, Service as _};
 use actix_web::rt::net::TcpStream;
-use actix_web::{App, web};
+use actix_web::{App, Responder, web};
+use hooks_api::overview::StoreProblem;
 use hooks_core::admin;
 use hooks_core::config::{self, Config};
 use hooks_core::db::Target;
@@ -33,10 +36,11 @@ use log::Level;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::Semaphore;
+use tokio::time::{Instant, timeout_at};
 use tokio_util::sync::{CancellationToken, DropGuard};
 
 const ABOUT: &str = "This is the ingest service of hooks. Providers send webhooks to /ingest/<source>.\n";
-/// How long open requests may take to finish after SIGTERM. Longer than a lane retries a commit.
+/// How long open requests and held webhooks may take after SIGTERM. The grace periods in `deploy/` are longer.
 const DRAIN_SECONDS: u64 = 20;
 
 /// The running service.
@@ -49,6 +53,8 @@ pub struct Running {
     server: ServerHandle,
     movers: Movers,
     lanes: tokio::task::JoinHandle<()>,
+    /// Makes the lanes drop what they have not stored.
+    abandon: DropGuard,
     draining: DropGuard,
     spans: Spans,
     serving: tokio::task::JoinHandle<std::io::Result<()>>,
@@ -84,18 +90,39 @@ pub async fn build(
         &pool,
         &[ready::SOURCES, ready::HEADS, ready::PARTITION],
     )?;
+    skeleton.readiness.tolerate_outages(dependencies.ready_in_outage_for);
     let stopping = skeleton.shutdown.clone();
     let metrics = Metrics::register(&skeleton.metrics);
     let notifier = Notifier::start(target.clone(), "hooks-ingest notify");
-    let settings = LaneSettings {
+    let live = LiveSources::new(&config, pool.clone(), keys.clone());
+    let sources = CurrentSources::new(live.clone());
+    let outages = Outages::new(target.clone(), metrics.clone(), dependencies.clock.clone());
+    let abandon = CancellationToken::new();
+    let (lanes, storing) = Lanes::new(LaneSettings {
         target: target.clone(),
         lanes: connections.lanes,
         deadline: config.ingest.commit_deadline,
-    };
-    let (lanes, storing) = Lanes::new(&settings, &notifier, &metrics);
+        // The other half is for requests, so that webhooks of other sources can still arrive and be verified.
+        max_held_bytes: (config.ingest.byte_budget / 2) as usize,
+        sources: sources.clone(),
+        notifier: notifier.clone(),
+        outages: outages.clone(),
+        metrics: metrics.clone(),
+        clock: dependencies.clock.clone(),
+        abandon: abandon.clone(),
+    });
     let storing = tokio::spawn(storing);
-    let live = LiveSources::new(&config, pool.clone(), keys.clone());
-    let sources = CurrentSources::new(live.clone());
+    let direct = Target::for_listening(&config)?.unwrap_or(target);
+    let reporter = Reporter {
+        outages: outages.clone(),
+        readiness: skeleton.readiness.clone(),
+        pool: pool.clone(),
+        direct: direct.clone(),
+        notifier,
+        sources: sources.clone(),
+        instance: skeleton.instance.id,
+    };
+    skeleton.tasks.push(tokio::spawn(reporter.run(stopping.clone())));
     let rows = SourceRows::new(pool.clone(), sources.clone());
     follow(&mut skeleton, &live, sources.clone(), rows.clone());
     let side_tasks = SideTasks::start(connections.side_tasks, keys, &sources, &dependencies, &stopping)?;
@@ -103,6 +130,8 @@ pub async fn build(
         side_tasks,
         sources: sources.clone(),
         lanes,
+        outages,
+        hold_limit: config.ingest.hold_for.map(|time| time.saturating_add(config.ingest.commit_deadline)),
         budget: Budget::new(config.ingest.byte_budget),
         clock: dependencies.clock,
         metrics,
@@ -121,7 +150,6 @@ pub async fn build(
     let movers = Movers::start(ingest.clone(), pool, &config).await?;
     let drained = CancellationToken::new();
     let draining = drained.clone().drop_guard();
-    let direct = Target::for_listening(&config)?.unwrap_or(target);
     recover::start(direct, ingest.clone(), drained.clone())?;
     let server = serve(listener, ingest, drained).map_err(|error| skeleton.cannot_serve(error))?;
     Ok(Running {
@@ -132,6 +160,7 @@ pub async fn build(
         server: server.handle(),
         movers,
         lanes: storing,
+        abandon: abandon.drop_guard(),
         draining,
         spans: dependencies.spans,
         serving: tokio::spawn(server),
@@ -186,7 +215,7 @@ fn serve(
                     // A pattern for the source would cost a regular expression per request.
                     .service(web::scope("/ingest").default_service(web::to(webhook::ingest)))
                     .route("/", web::get().to(async || ABOUT))
-                    .route("/healthz", web::get().to(admin::healthz))
+                    .route("/healthz", web::get().to(healthz))
                     .route("/publish/{source}", web::post().to(publish::publish))
             };
             fn_service(move |stream: TcpStream| {
@@ -210,6 +239,15 @@ fn serve(
         })?
         .run();
     Ok(server)
+}
+
+/// Also tells `hooksctl doctor` why events cannot be stored. The database cannot, if ingest does not reach it.
+async fn healthz(ingest: web::Data<Ingest>) -> impl Responder {
+    let response = admin::healthz().await.customize();
+    match ingest.outages.status() {
+        Some(status) => response.insert_header((StoreProblem::HEADER, status.problem.as_str())),
+        None => response,
+    }
 }
 
 impl service::Running for Running {
@@ -240,12 +278,13 @@ impl service::Running for Running {
         }
         self.movers.reload(config).await?;
         if let Err(reason) = self.rows.write_changed().await {
-            self.skeleton.readiness.fail(ready::HEADS, reason);
+            self.skeleton.readiness.report(ready::HEADS, Err(&reason));
         }
         Ok(Reloaded::InPlace)
     }
 
-    async fn stop(self) {
+    async fn stop(mut self) {
+        let deadline = Instant::now() + Duration::from_secs(DRAIN_SECONDS);
         self.skeleton.readiness.stop();
         let stopped = self.server.stop(true);
         self.draining.token().cancel();
@@ -254,7 +293,10 @@ impl service::Running for Running {
         self.movers.stop().await;
         // The server and the movers held the last clones of `Lanes`, so the lanes now end as soon as their queue is
         // empty.
-        let _ = self.lanes.await;
+        if timeout_at(deadline, &mut self.lanes).await.is_err() {
+            drop(self.abandon);
+            let _ = self.lanes.await;
+        }
         self.spans.stop().await;
         self.skeleton.stop().await;
     }

@@ -1,6 +1,6 @@
 //! Reads a request body and enforces the source's size limit, the process's memory budget and a minimum rate.
 
-use crate::budget::{Cut, Hold};
+use crate::budget::{Cut, Reservation};
 use actix_web::web::{Bytes, BytesMut, Payload};
 use futures_util::StreamExt;
 use std::time::Duration;
@@ -35,7 +35,7 @@ pub async fn read(
     payload: &mut Payload,
     declared: Option<u64>,
     limit: u64,
-    hold: &Hold,
+    memory: &Reservation,
 ) -> Result<Bytes, BodyError> {
     if declared.is_some_and(|length| length > limit) {
         return Err(BodyError::TooLarge { limit });
@@ -52,7 +52,7 @@ pub async fn read(
                 if body.len() as u64 + chunk.len() as u64 > limit {
                     return Err(BodyError::TooLarge { limit });
                 }
-                hold.grow(chunk.len() as u64)?;
+                memory.grow(chunk.len() as u64)?;
                 body.extend_from_slice(&chunk);
             }
         }

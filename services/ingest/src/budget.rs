@@ -37,10 +37,10 @@ struct Arriving {
 
 /// The memory reserved for one body. Dropping it releases the memory.
 #[derive(Debug)]
-pub struct Hold {
+pub struct Reservation {
     budget: Budget,
     id: u64,
-    /// Bytes that can no longer be cut; 0 until [`Hold::protect`].
+    /// Bytes that can no longer be cut; 0 until [`Reservation::protect`].
     protected_bytes: u64,
 }
 
@@ -55,24 +55,24 @@ impl Budget {
 
     /// Registers a new body. The caller must read it inside an `Abortable` with the returned registration, because the
     /// budget counts the memory of a cut body as free. `sender` is `None` if it is unknown.
-    pub fn hold(&self, sender: Option<IpAddr>) -> (Hold, AbortRegistration) {
+    pub fn register(&self, sender: Option<IpAddr>) -> (Reservation, AbortRegistration) {
         let (cut, registration) = AbortHandle::new_pair();
         let mut usage = self.lock();
         usage.last_id += 1;
         let id = usage.last_id;
         usage.arriving.insert(id, Arriving { bytes: 0, sender: sender.map(network), cut });
-        (Hold { budget: self.clone(), id, protected_bytes: 0 }, registration)
+        (Reservation { budget: self.clone(), id, protected_bytes: 0 }, registration)
     }
 
     /// Reserves memory that cannot be cut. If there is not enough, unverified bodies are cut.
     ///
     /// # Errors
     /// Protected bodies leave too little memory.
-    pub fn reserve(&self, bytes: u64) -> Result<Hold, Cut> {
-        let (mut hold, _) = self.hold(None);
-        hold.grow(bytes)?;
-        hold.protect()?;
-        Ok(hold)
+    pub fn reserve(&self, bytes: u64) -> Result<Reservation, Cut> {
+        let (mut memory, _) = self.register(None);
+        memory.grow(bytes)?;
+        memory.protect()?;
+        Ok(memory)
     }
 
     pub fn limit(&self) -> u64 {
@@ -96,7 +96,7 @@ fn network(address: IpAddr) -> IpAddr {
     }
 }
 
-impl Hold {
+impl Reservation {
     /// Reserves memory for more of the body. If that exceeds the budget, other bodies are cut first.
     ///
     /// # Errors
@@ -104,10 +104,7 @@ impl Hold {
     pub fn grow(&self, bytes: u64) -> Result<(), Cut> {
         let mut usage = self.budget.lock();
         usage.grow(self.id, bytes)?;
-        while usage.used > usage.limit {
-            let Some(next) = usage.next_to_cut() else { break };
-            usage.cut(next);
-        }
+        usage.cut_to_limit();
         if usage.arriving.contains_key(&self.id) { Ok(()) } else { Err(Cut) }
     }
 
@@ -119,9 +116,16 @@ impl Hold {
         self.protected_bytes = self.budget.lock().remove(self.id).ok_or(Cut)?.bytes;
         Ok(())
     }
+
+    /// Corrects the size of a protected reservation. This cannot fail, because the memory is already in use.
+    pub fn resize(&mut self, bytes: u64) {
+        let mut usage = self.budget.lock();
+        usage.used = usage.used - std::mem::replace(&mut self.protected_bytes, bytes) + bytes;
+        usage.cut_to_limit();
+    }
 }
 
-impl Drop for Hold {
+impl Drop for Reservation {
     fn drop(&mut self) {
         let mut usage = self.budget.lock();
         let arriving = usage.remove(self.id).map_or(0, |body| body.bytes);
@@ -142,6 +146,14 @@ impl Usage {
             }
         }
         Ok(())
+    }
+
+    fn cut_to_limit(&mut self) {
+        while self.used > self.limit
+            && let Some(next) = self.next_to_cut()
+        {
+            self.cut(next);
+        }
     }
 
     fn next_to_cut(&self) -> Option<u64> {
@@ -181,10 +193,10 @@ mod tests {
     const BOB: Option<IpAddr> = Some(IpAddr::V4(std::net::Ipv4Addr::new(192, 0, 2, 2)));
 
     #[test]
-    fn dropping_a_hold_releases_its_bytes() {
+    fn dropping_a_reservation_releases_its_bytes() {
         let budget = Budget::new(100);
-        let (single, _) = budget.hold(None);
-        let (mut two, _) = budget.hold(ADA);
+        let (single, _) = budget.register(None);
+        let (mut two, _) = budget.register(ADA);
         assert_eq!((single.grow(60), two.grow(40)), (Ok(()), Ok(())));
         assert_eq!(two.protect(), Ok(()));
         assert_eq!(budget.used(), 100);
@@ -198,9 +210,9 @@ mod tests {
     #[test]
     fn oldest_unverified_body_is_cut_first() {
         let budget = Budget::new(100);
-        let (oldest, cut) = budget.hold(None);
-        let (older, _) = budget.hold(None);
-        let (new, _) = budget.hold(None);
+        let (oldest, cut) = budget.register(None);
+        let (older, _) = budget.register(None);
+        let (new, _) = budget.register(None);
         assert_eq!((oldest.grow(20), older.grow(70), new.grow(15)), (Ok(()), Ok(()), Ok(())));
         assert!(cut.handle().is_aborted());
         assert_eq!((oldest.grow(1), budget.used()), (Err(Cut), 85));
@@ -212,8 +224,8 @@ mod tests {
     #[test]
     fn verified_body_is_never_cut() {
         let budget = Budget::new(100);
-        let (mut verified, _) = budget.hold(None);
-        let (new, _) = budget.hold(None);
+        let (mut verified, _) = budget.register(None);
+        let (new, _) = budget.register(None);
         assert_eq!((verified.grow(60), verified.protect()), (Ok(()), Ok(())));
         assert_eq!((new.grow(40), new.grow(1)), (Ok(()), Err(Cut)));
         assert_eq!(budget.used(), 60);
@@ -222,11 +234,11 @@ mod tests {
     #[test]
     fn sender_above_its_share_is_cut_first() {
         let budget = Budget::new(100);
-        let (from_bob, _) = budget.hold(BOB);
-        let (first, _) = budget.hold(ADA);
-        let (second, _) = budget.hold(ADA);
+        let (from_bob, _) = budget.register(BOB);
+        let (first, _) = budget.register(ADA);
+        let (second, _) = budget.register(ADA);
         assert_eq!((from_bob.grow(25), first.grow(40), second.grow(35)), (Ok(()), Ok(()), Ok(())));
-        let (unknown, _) = budget.hold(None);
+        let (unknown, _) = budget.register(None);
         assert_eq!(unknown.grow(50), Ok(()));
         assert_eq!((first.grow(0), second.grow(0)), (Err(Cut), Err(Cut)));
         assert_eq!((from_bob.grow(0), budget.used()), (Ok(()), 75));

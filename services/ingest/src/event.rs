@@ -2,12 +2,16 @@
 //! else is stored as bytes, so that no event can make its batch fail.
 
 use bytes::Bytes;
-use hooks_core::config::DedupeWindow;
+use hooks_core::config::{DedupeWindow, SYSTEM_SOURCE};
+use hooks_core::ids;
 use hooks_verify::{Dedupe, DuplicatePolicy};
 use sha2::{Digest as _, Sha256};
 use std::net::IpAddr;
 use std::sync::Arc;
 use time::OffsetDateTime;
+
+/// The fixed part of an event that is held: its job of 400 bytes in a tree whose nodes are half full, and its key in an index.
+const OVERHEAD_BYTES: usize = 1024;
 
 /// An event as a lane stores it.
 #[derive(Debug)]
@@ -33,15 +37,40 @@ pub struct NewEvent {
 }
 
 impl NewEvent {
-    /// Approximate size in a batch, in bytes.
+    /// Approximate size in a batch or in memory, in bytes.
     pub fn size(&self) -> usize {
-        self.body.len() + self.headers.len() + self.target.len() + 512
+        let texts = [&self.delivery_id, &self.event_type].into_iter().flatten().map(String::len);
+        self.body.len() + self.headers.len() + self.target.len() + texts.sum::<usize>() + OVERHEAD_BYTES
+    }
+
+    /// An event that tests the database, and is never committed. Its body cannot be compressed and needs several new
+    /// pages, so a full disk rejects it.
+    pub fn for_trial(now: OffsetDateTime) -> Self {
+        let event_id = ids::event_id(now);
+        let body: Vec<u8> = rand::random_iter().take(32 << 10).collect();
+        Self {
+            source: SYSTEM_SOURCE.into(),
+            dedupe_key: Sha256::digest(&event_id).into(),
+            event_id,
+            window_seconds: 0,
+            delivery_id: None,
+            event_type: None,
+            provider_timestamp: None,
+            verified_scheme: None,
+            method: "POST".to_owned(),
+            target: b"/".to_vec(),
+            headers: Vec::new(),
+            exact: true,
+            remote_addr: None,
+            body_sha256: Sha256::digest(&body).into(),
+            body: body.into(),
+        }
     }
 }
 
 /// The `dedupe_key` and `window_seconds` of an event.
 pub fn identity(
-    dedupe: Option<(Dedupe, DedupeWindow)>,
+    dedupe: Option<(&Dedupe, DedupeWindow)>,
     policy: DuplicatePolicy,
     body_sha256: &[u8; 32],
     event_id: &str,

@@ -12,6 +12,7 @@ pub mod fetch;
 mod head;
 mod lane;
 mod metrics;
+mod outage;
 mod outbox;
 mod publish;
 mod ready;

@@ -21,6 +21,11 @@ pub struct SourceLabel {
 }
 
 #[derive(Debug, Default, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
+pub struct OutcomeLabel {
+    pub outcome: &'static str,
+}
+
+#[derive(Debug, Default, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
 pub struct OutboxLabel {
     pub outbox: String,
 }
@@ -35,6 +40,14 @@ hooks_core::metrics! {
         inexact_heads: Counter;
         "Bytes of request bodies in memory"
         budget_used_bytes: Gauge;
+        "Seconds for which this process has been unable to store events, or some of them; 0 if it can"
+        outage_seconds: Gauge;
+        "Webhooks that got 503 and are held in memory"
+        held_events: Gauge;
+        "Bytes of held webhooks; at most half of `ingest.byte_budget`"
+        held_bytes: Gauge;
+        "Webhooks that got 503 in an outage, by what became of them. `stored` and `duplicate` are in the log. `not_held`, `expired`, `no_capacity`, `withdrawn`, `not_storable` and `stopped` are lost unless the provider retries"
+        outage_webhooks: Family<OutcomeLabel, Counter>;
         "Batches of events committed"
         batches: Counter;
         "Batches sent again because their result was unknown or they failed temporarily"

@@ -19,19 +19,12 @@ pub async fn watch(pool: Pool, rows: SourceRows, readiness: Readiness, shutdown:
         let heads = rows.write_all().await;
         let partition = create_partitions(&pool).await;
         let good = heads.is_ok() && partition.is_ok();
-        report(&readiness, HEADS, heads);
-        report(&readiness, PARTITION, partition);
+        readiness.report(HEADS, heads.as_ref().copied());
+        readiness.report(PARTITION, partition.as_ref().copied());
         tokio::select! {
             () = tokio::time::sleep(Duration::from_secs(if good { 60 } else { 1 })) => {}
             () = shutdown.cancelled() => return,
         }
-    }
-}
-
-fn report(readiness: &Readiness, condition: &'static str, found: Result<(), StoreError>) {
-    match found {
-        Ok(()) => readiness.hold(condition),
-        Err(reason) => readiness.fail(condition, reason),
     }
 }
 

@@ -1,9 +1,10 @@
 //! The state that webhooks, published events, outboxes and recovery share.
 
-use crate::budget::{Budget, Hold};
+use crate::budget::{Budget, Reservation};
 use crate::event::NewEvent;
-use crate::lane::{Lanes, StoreOutcome};
+use crate::lane::{Lanes, Origin, StoreOutcome};
 use crate::metrics::Metrics;
+use crate::outage::Outages;
 use crate::publish::Tokens;
 use crate::side_tasks::SideTasks;
 use crate::sources::CurrentSources;
@@ -15,7 +16,7 @@ use hooks_core::spans::Spans;
 use ipnet::IpNet;
 use std::net::IpAddr;
 use std::sync::Arc;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 use time::OffsetDateTime;
 use tokio::sync::Semaphore;
 
@@ -25,6 +26,9 @@ pub struct Ingest {
     pub side_tasks: SideTasks,
     pub sources: CurrentSources,
     pub lanes: Lanes,
+    pub outages: Outages,
+    /// How long after its arrival a webhook may still be held. None if holding is off.
+    pub hold_limit: Option<Duration>,
     pub budget: Budget,
     pub clock: Clock,
     pub metrics: Metrics,
@@ -50,13 +54,14 @@ impl Ingest {
     pub fn commit(
         &self,
         event: NewEvent,
-        hold: Hold,
+        origin: Origin,
+        memory: Reservation,
         began: OffsetDateTime,
         since: Instant,
     ) -> impl Future<Output = StoreOutcome> + use<'_> {
         let (source, bytes) = (event.source.clone(), event.body.len() as u64);
         let span = IngestSpan::begin(&self.spans, &event, began);
-        let storing = self.lanes.store(event, hold, since);
+        let storing = self.lanes.store(event, origin, memory, since);
         async move {
             let outcome = storing.await;
             if let Some(span) = span {

@@ -83,7 +83,7 @@ impl State {
 
     /// Takes a connection from the pool.
     pub async fn connection(&self) -> Result<PooledConnection, StoreError> {
-        Ok(self.pool.get_owned().await?)
+        self.pool.get().await
     }
 
     /// The settings of a source of either kind. None if it is unknown, deleted or invalid.

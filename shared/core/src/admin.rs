@@ -1,6 +1,7 @@
 //! The admin port of every service: `/healthz` (the process is alive), `/readyz` (the service can work, or why not) and
 //! `/metrics` (in Prometheus' text format, or in OpenMetrics if the client prefers it).
 
+use crate::db::StoreError;
 use actix_web::http::header::{Accept, Header as _};
 use actix_web::{HttpRequest, HttpResponse, web};
 use parking_lot::Mutex;
@@ -14,6 +15,7 @@ use std::collections::BTreeMap;
 use std::hash::Hash;
 use std::net::TcpListener;
 use std::sync::Arc;
+use std::time::{Duration, Instant};
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
@@ -71,14 +73,43 @@ impl<L: Default + Clone + Hash + Eq, M> Sample for Family<L, M> {
 
 const NOT_CHECKED: &str = "not checked yet";
 
-/// Named conditions. The service is ready if all of them hold. Cheap to clone.
+/// Named conditions. The service is ready if all of them hold, or if it [tolerates](Self::tolerate_outages) those that
+/// fail. Cheap to clone.
 #[derive(Debug, Clone, Default)]
-pub struct Readiness(Arc<Conditions>);
+pub struct Readiness(Arc<Mutex<Conditions>>);
 
 #[derive(Debug, Default)]
 struct Conditions {
-    required: Mutex<BTreeMap<&'static str, Option<String>>>,
-    notes: Mutex<BTreeMap<&'static str, String>>,
+    required: BTreeMap<&'static str, Option<Complaint>>,
+    notes: BTreeMap<&'static str, String>,
+    /// How long an outage leaves the service ready.
+    tolerance: Duration,
+    was_ready: bool,
+    /// Since when there has always been a condition that fails, after the service was ready.
+    failing_since: Option<Instant>,
+}
+
+#[derive(Debug)]
+struct Complaint {
+    reason: String,
+    is_outage: bool,
+}
+
+impl Conditions {
+    /// Returns the previous reason.
+    fn set(&mut self, condition: &'static str, complaint: Option<Complaint>) -> Option<String> {
+        let before = self.required.insert(condition, complaint);
+        let holds = self.required.values().all(Option::is_none);
+        self.was_ready |= holds;
+        self.failing_since =
+            (self.was_ready && !holds).then(|| self.failing_since.unwrap_or_else(Instant::now));
+        before.flatten().map(|complaint| complaint.reason)
+    }
+
+    fn is_ready(&self) -> bool {
+        let is_tolerated = self.failing_since.is_some_and(|since| since.elapsed() < self.tolerance);
+        self.required.values().flatten().all(|complaint| complaint.is_outage && is_tolerated)
+    }
 }
 
 impl Readiness {
@@ -91,31 +122,55 @@ impl Readiness {
         readiness
     }
 
+    /// Keeps a service that has been ready ready for the first part of an outage. `/readyz` still lists the conditions that
+    /// fail, and `hooks_ready` is 0 for them.
+    pub fn tolerate_outages(&self, time: Duration) {
+        self.0.lock().tolerance = time;
+    }
+
     /// Sets a condition to true. Logs this if the log said that it failed.
     pub fn hold(&self, condition: &'static str) {
-        let before = self.lock().insert(condition, None);
-        if before.flatten().is_some_and(|reason| reason != NOT_CHECKED) {
+        if self.0.lock().set(condition, None).is_some_and(|reason| reason != NOT_CHECKED) {
             log::info!(condition; "ready again");
         }
     }
 
     /// Sets a condition to false. Logs the reason if it is new.
     pub fn fail(&self, condition: &'static str, reason: impl ToString) {
-        let reason = reason.to_string();
-        let before = self.lock().insert(condition, Some(reason.clone()));
-        if before.flatten().as_ref() != Some(&reason) && reason != NOT_CHECKED {
-            log::warn!(condition, reason; "not ready");
+        self.complain(condition, reason.to_string(), false);
+    }
+
+    /// Like [`Self::fail`], for a cause that can end by itself.
+    pub fn fail_in_outage(&self, condition: &'static str, reason: impl ToString) {
+        self.complain(condition, reason.to_string(), true);
+    }
+
+    /// Sets a condition to the result of a check in the database.
+    pub fn report(&self, condition: &'static str, checked: Result<(), &StoreError>) {
+        match checked {
+            Ok(()) => self.hold(condition),
+            Err(error) => self.complain(condition, error.to_string(), error.is_outage()),
+        }
+    }
+
+    fn complain(&self, condition: &'static str, reason: String, is_outage: bool) {
+        let mut conditions = self.0.lock();
+        let before = conditions.set(condition, Some(Complaint { reason: reason.clone(), is_outage }));
+        if before.as_ref() != Some(&reason) && reason != NOT_CHECKED {
+            let state = if conditions.is_ready() { "still ready, but a check fails" } else { "not ready" };
+            log::warn!(condition, reason; "{state}");
         }
     }
 
     /// Reports that the service stops on purpose. This is no reason for a warning.
     pub fn stop(&self) {
-        self.lock().insert("running", Some("the service is stopping".to_owned()));
+        let reason = "the service is stopping".to_owned();
+        self.0.lock().set("running", Some(Complaint { reason, is_outage: false }));
     }
 
     /// Adds a note to `/readyz` that does not affect readiness. None removes it.
     pub fn note(&self, about: &'static str, text: Option<String>) {
-        let mut notes = self.0.notes.lock();
+        let notes = &mut self.0.lock().notes;
         match text {
             Some(text) => notes.insert(about, text),
             None => notes.remove(about),
@@ -124,27 +179,27 @@ impl Readiness {
 
     /// One line per note.
     pub fn notes(&self) -> Vec<String> {
-        let notes = self.0.notes.lock();
-        notes.iter().map(|(about, text)| format!("{about}: {text}")).collect()
+        self.0.lock().notes.iter().map(|(about, text)| format!("{about}: {text}")).collect()
     }
 
     pub fn is_ready(&self) -> bool {
-        self.lock().values().all(Option::is_none)
+        self.0.lock().is_ready()
+    }
+
+    pub fn fails(&self, condition: &'static str) -> bool {
+        let required = &self.0.lock().required;
+        matches!(required.get(condition), Some(Some(complaint)) if complaint.reason != NOT_CHECKED)
     }
 
     /// One line per condition that does not hold.
     pub fn complaints(&self) -> Vec<String> {
-        let conditions = self.lock();
-        conditions.iter().filter_map(|(name, why)| Some(format!("{name}: {}", why.as_ref()?))).collect()
+        let required = &self.0.lock().required;
+        required.iter().filter_map(|(name, why)| Some(format!("{name}: {}", why.as_ref()?.reason))).collect()
     }
 
     /// Every condition and whether it holds.
     fn conditions(&self) -> Vec<(&'static str, bool)> {
-        self.lock().iter().map(|(name, why)| (*name, why.is_none())).collect()
-    }
-
-    fn lock(&self) -> parking_lot::MutexGuard<'_, BTreeMap<&'static str, Option<String>>> {
-        self.0.required.lock()
+        self.0.lock().required.iter().map(|(name, why)| (*name, why.is_none())).collect()
     }
 }
 
@@ -203,11 +258,12 @@ pub async fn healthz() -> HttpResponse {
 
 async fn readyz(readiness: web::Data<Readiness>) -> HttpResponse {
     let complaints = readiness.complaints();
-    let (mut response, mut lines) = if complaints.is_empty() {
-        (HttpResponse::Ok(), vec!["ready".to_owned()])
-    } else {
-        (HttpResponse::ServiceUnavailable(), complaints)
+    let (mut response, mut lines) = match (readiness.is_ready(), complaints.is_empty()) {
+        (true, true) => (HttpResponse::Ok(), vec!["ready".to_owned()]),
+        (true, false) => (HttpResponse::Ok(), vec!["ready during an outage of the database".to_owned()]),
+        (false, _) => (HttpResponse::ServiceUnavailable(), Vec::new()),
     };
+    lines.extend(complaints);
     lines.extend(readiness.notes());
     response.content_type("text/plain; charset=utf-8").body(lines.join("\n") + "\n")
 }

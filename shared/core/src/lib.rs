@@ -25,6 +25,7 @@ pub mod service;
 pub mod sources;
 #[cfg(feature = "spans")]
 pub mod spans;
+pub mod store_problems;
 pub mod token;
 
 pub use clock::Clock;

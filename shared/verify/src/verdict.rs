@@ -41,6 +41,8 @@ pub struct Verified {
     pub dedupe: Option<Dedupe>,
     /// How to treat another request with the same id.
     pub duplicate_policy: DuplicatePolicy,
+    /// Whether a person is waiting for the response, so that the request is useless later.
+    pub is_interaction: bool,
     /// The [`super::Renewable::id`] of the scheme that the request has passed, if its signature can be renewed.
     pub scheme: Option<i64>,
 }
@@ -250,6 +252,8 @@ pub struct Summary {
     pub duplicate_policy: DuplicatePolicy,
     /// Whether equal bodies are duplicates if there is neither an id nor a signed time.
     pub unique_bodies: bool,
+    /// Whether a person waits for the response.
+    pub is_interactive: bool,
     /// The kinds of handshake that get a response.
     pub handshakes: Vec<&'static str>,
 }

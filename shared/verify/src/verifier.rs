@@ -247,6 +247,7 @@ fn all(parts: &[Tree<Scheme>], view: &View<'_>, now: OffsetDateTime) -> Verdict 
         };
         let earlier = first.unwrap_or_else(|| verified.clone());
         first = Some(Verified {
+            is_interaction: earlier.is_interaction || verified.is_interaction,
             timestamp: earlier.timestamp.or(verified.timestamp),
             scheme: earlier.scheme.or(verified.scheme),
             event_type: earlier.event_type.clone().or(verified.event_type.clone()),

@@ -88,6 +88,17 @@ pub async fn ingest_returns_503_while_the_disk_is_full() {
     })
     .await;
     let full = Instant::now();
+    // The cause is `unreachable` if PostgreSQL has stopped because it cannot write its WAL.
+    until(60 * SECOND, "doctor to report it", async || {
+        match stack.try_hooksctl(&["doctor", "--json"]).await {
+            Err(said) if said.contains("ingest cannot store events") => {
+                say(said.lines().find(|line| line.contains("cannot store")).unwrap_or_default());
+                Ok(())
+            }
+            other => Err(other),
+        }
+    })
+    .await;
     docker(&["exec", &ballast, "rm", "/data/ballast", "/data/ballast2"]).await;
     let accepts = async || send_once(stack.ingest(), "probe").await / 100 == 2;
     until(120 * SECOND, "ingest to accept again", accepts).await;

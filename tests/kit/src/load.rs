@@ -164,7 +164,9 @@ impl Client {
 /// stored twice, that each client's events keep their order, and that all responses were 2xx or 5xx. Returns the number
 /// of accepted events.
 pub async fn assert_accounts_agree(db: &TestDb, sent: &[Sent]) -> usize {
-    let rows = db.query("select source, delivery_id, sequence from events", &[]).await;
+    let rows = db
+        .query("select source, delivery_id, sequence from events where source <> 'hooks.system'", &[])
+        .await;
     let mut stored: BTreeMap<(String, String), Vec<i64>> = BTreeMap::new();
     for row in &rows {
         stored.entry((row.get(0), row.get(1))).or_default().push(row.get(2));

@@ -27,24 +27,30 @@ fn yaml(sources: &str) -> String {
     format!("push: {{allow_destinations: [loopback]}}\nsources:\n{}", sources.replace("KEY", KEY))
 }
 
-async fn launch(service: &str, db: &TestDb, config: &ConfigFile, keys: &str) -> Service {
-    let (name, value) = db.env_for(&service.replace('-', "_"));
-    let launch = Launch::service(&format!("hooks-{service}")).config(config.path()).env(name, value);
+async fn launch(service: &str, db: &TestDb, config: &ConfigFile, keys: &str, route: Route<'_>) -> Service {
+    let (name, url) = db.env_for(&service.replace('-', "_"));
+    let launch = Launch::service(&format!("hooks-{service}")).config(config.path()).env(name, route(&url));
     launch.env("HOOKS_SECRET_KEYS", keys).start_ready(TIMEOUT).await
 }
+
+/// Turns the URL of the database into the one that a service gets.
+type Route<'a> = &'a dyn Fn(&str) -> String;
 
 impl FullRelay {
     /// `sources` are the lines below `sources:`. `KEY` in them stands for [`KEY`].
     pub async fn start(sources: &str) -> Self {
-        let db = TestDb::create().await;
+        Self::start_on(TestDb::create().await, sources, &str::to_owned).await
+    }
+
+    pub async fn start_on(db: TestDb, sources: &str, route: Route<'_>) -> Self {
         let sql = "insert into tokens (id, name, kind, scopes, secret_hash)
             values (gen_random_uuid(), 'test', 'pat', '{admin}', sha256(convert_to($1, 'UTF8')))";
         db.execute(sql, &[&ADMIN]).await;
-        Self::on(db, ConfigFile::write(&yaml(sources)), Receiver::start().await).await
+        Self::on(db, ConfigFile::write(&yaml(sources)), Receiver::start().await, route).await
     }
 
-    async fn on(db: TestDb, config: ConfigFile, receiver: Receiver) -> Self {
-        let start = |service| launch(service, &db, &config, KEYS);
+    async fn on(db: TestDb, config: ConfigFile, receiver: Receiver, route: Route<'_>) -> Self {
+        let start = |service| launch(service, &db, &config, KEYS, route);
         let (ingest, subscribe, inspector, worker) =
             tokio::join!(start("ingest"), start("subscribe"), start("inspector"), start("push-worker"));
         Self { ingest, subscribe, inspector, worker, receiver, db, config }
@@ -63,12 +69,12 @@ impl FullRelay {
     pub async fn restart(self, sources: &str) -> Self {
         self.stop().await;
         self.config.rewrite(&yaml(sources));
-        Self::on(self.db, self.config, self.receiver).await
+        Self::on(self.db, self.config, self.receiver, &str::to_owned).await
     }
 
     /// Starts one more service, with other `HOOKS_SECRET_KEYS` or none.
     pub async fn another(&self, service: &str, keys: &str) -> Service {
-        launch(service, &self.db, &self.config, keys).await
+        launch(service, &self.db, &self.config, keys, &str::to_owned).await
     }
 
     /// Runs hooksctl as an administrator. `more` adds or replaces variables.

@@ -94,8 +94,9 @@ async fn migrate_locked(
     if roles.is_some() {
         connection.batch_execute(&format!("set role {owner}")).await.map_err(readable)?;
     }
-    let run = runner()?
-        .run_async(connection.client_mut())
+    let runner = runner()?;
+    let run = connection
+        .with_client(async |client| runner.run_async(client).await)
         .await
         .context("a migration failed; nothing of it was kept")?;
     report.applied.extend(run.applied_migrations().iter().map(Migration::to_string));
@@ -196,8 +197,9 @@ pub async fn pending(connection: &mut Connection) -> Result<Vec<String>> {
         return Ok(vec![conversion::NAME.to_owned()]);
     }
     let applied = if has_history {
-        runner()?
-            .get_applied_migrations_async(connection.client_mut())
+        let runner = runner()?;
+        connection
+            .with_client(async |client| runner.get_applied_migrations_async(client).await)
             .await
             .context("reading the history")?
     } else {

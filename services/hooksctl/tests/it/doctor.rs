@@ -317,7 +317,9 @@ sources: {{billing: {{verifier: publish}}}}",
     })
     .await;
     let output = doctor(&relay, &[], &[("HOOKS_INSPECTOR", &relay.ingest_url)]).await;
-    for (state, detail) in [("ok", "near: events are moved"), ("bad", "far: error connecting")] {
+    for (state, detail) in
+        [("ok", "near: events are moved"), ("bad", "far: cannot connect: error connecting")]
+    {
         let line = output.stdout.lines().find(|line| line.contains(detail));
         assert!(line.is_some_and(|line| line.contains(state)), "{output:?}");
     }

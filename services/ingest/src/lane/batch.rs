@@ -1,6 +1,7 @@
 //! Converts a batch into the array parameters of `append.sql`.
 
 use super::Job;
+use crate::event::NewEvent;
 use std::net::IpAddr;
 use time::OffsetDateTime;
 use tokio_postgres::types::ToSql;
@@ -26,12 +27,17 @@ pub struct Columns<'a> {
 
 impl<'a> Columns<'a> {
     pub fn new(jobs: &'a [Job]) -> Self {
+        Self::of(jobs.iter().map(|job| (&job.event, job.window_seconds())))
+    }
+
+    /// Takes each event with its window for duplicates, in seconds.
+    pub fn of(events: impl IntoIterator<Item = (&'a NewEvent, i64)>) -> Self {
         let mut columns = Columns::default();
-        for Job { event, .. } in jobs {
+        for (event, window_seconds) in events {
             columns.sources.push(&event.source);
             columns.event_ids.push(&event.event_id);
             columns.dedupe_keys.push(&event.dedupe_key);
-            columns.windows.push(event.window_seconds);
+            columns.windows.push(window_seconds);
             columns.delivery_ids.push(event.delivery_id.as_deref());
             columns.event_types.push(event.event_type.as_deref());
             columns.timestamps.push(event.provider_timestamp);

@@ -3,6 +3,7 @@
 
 use super::Job;
 use super::batch::Columns;
+use crate::event::NewEvent;
 use crate::store;
 use futures_util::join;
 use hooks_core::db::Connection;
@@ -36,6 +37,25 @@ pub async fn burst(connection: &Connection, jobs: &[Job]) -> Result<Option<Vec<S
     let rows = appended?;
     committed?;
     assign(&rows, jobs.len())
+}
+
+/// Writes an event and takes it back, but commits the lock on its head. This fails or waits wherever a batch would: for a
+/// full disk, a read-only server or a missing standby.
+pub async fn trial(connection: &Connection, event: &NewEvent) -> Result<(), Error> {
+    let lock = connection.statement(store::LOCK_HEADS).await?;
+    let append = connection.statement(store::APPEND).await?;
+    let columns = Columns::of([(event, 0)]);
+    let heads: &[&(dyn tokio_postgres::types::ToSql + Sync)] = &[&columns.sources];
+    let parameters = columns.parameters();
+    let (begun, locked, saved, appended, undone, committed) = join!(
+        connection.batch_execute("begin"),
+        connection.query(&lock, heads),
+        connection.batch_execute("savepoint trial"),
+        connection.query(&append, &parameters),
+        connection.batch_execute("rollback to trial"),
+        connection.batch_execute("commit"),
+    );
+    begun.and(locked).and(saved).and(appended).and(undone).and(committed)
 }
 
 fn assign(rows: &[Row], jobs: usize) -> Result<Option<Vec<Stored>>, Error> {

@@ -1,10 +1,14 @@
-//! One lane: keeps its connection, and sends each batch until the result is certain.
+//! One lane: keeps its connection, and sends a batch once. The queue gives a batch that has failed to the next free lane.
+//!
+//! The events keep their keys, so an earlier attempt that did commit is found instead of stored twice. A query for the rows
+//! could miss them while the commit of a lost connection is still being flushed. Sending again waits for that commit on the
+//! heads' locks, and then finds the rows.
 
-use super::burst::{Stored, burst};
+use super::burst::{self, Stored, burst};
 use super::direct::Direct;
-use super::notifier::Notifier;
 use super::{Job, LaneSettings, StoreOutcome};
-use crate::metrics::Metrics;
+use crate::event::NewEvent;
+use crate::outage::Fate;
 use crate::store::{self, partitions};
 use hooks_core::backoff::Reconnect;
 use hooks_core::db::{
@@ -14,49 +18,32 @@ use hooks_core::db::{
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
-use tokio::time::timeout;
 use tokio_postgres::Error;
 
-/// A burst that takes longer is cancelled and sent again.
-const BURST_TIMEOUT: Duration = Duration::from_secs(6);
-/// Time limit for finding out why append wrote nothing, and for repairing the cause.
-const REPAIR_TIMEOUT: Duration = Duration::from_secs(3);
-/// Minimum time for a batch, even if the deadline of its oldest event is closer.
-const MIN_BATCH_TIME: Duration = Duration::from_millis(200);
 /// How many times to repair the cause of an empty response before returning a batch to the queue.
 const MAX_REPAIRS: usize = 4;
+/// The longest time from the start of one failed attempt to the next. Ingest notices this soon that the database is back.
+const MAX_PAUSE: Duration = Duration::from_secs(1);
+/// A batch gets one more second for this many bytes, so that the largest bodies also pass a slow network.
+const BYTES_PER_SECOND: usize = 1 << 20;
 
 pub struct Committer {
     number: usize,
     settings: LaneSettings,
-    notifier: Notifier,
-    metrics: Metrics,
     database: ReconnectingConnection,
     direct: Direct,
     pause: Reconnect,
     used: Instant,
 }
 
-/// Why a batch was not stored.
-enum Failed {
-    /// The connection is closed, and the result may be unknown: connect, and send the same batch again.
-    Lost(String),
-    /// The cause may be one source, such as a locked head, or this lane: return the batch to the queue.
-    Retry(String),
-    /// The database rejects a value in this batch.
-    BadValue(String),
-}
-
 impl Committer {
-    pub fn new(number: usize, settings: LaneSettings, notifier: Notifier, metrics: Metrics) -> Self {
+    pub fn new(number: usize, settings: LaneSettings) -> Self {
         let options =
             ConnectionOptions { generic_plans: true, ..ConnectionOptions::service("hooks-ingest lane") };
         Self {
             number,
             database: ReconnectingConnection::new(settings.target.clone(), options),
             settings,
-            notifier,
-            metrics,
             direct: Direct::default(),
             pause: Reconnect::default(),
             used: Instant::now(),
@@ -78,153 +65,98 @@ impl Committer {
         }
     }
 
-    /// Connects early, so that the first event does not have to wait.
+    /// Connects, and prepares the statements of a burst, so that a burst needs only one round trip.
     pub async fn connect(&mut self) {
-        let _ = self.connected(Instant::now() + Duration::from_secs(1)).await;
-    }
-
-    /// Stores a batch and finishes its jobs. Returns those that must be tried again. They keep their keys, so that an
-    /// earlier attempt that did commit is found instead of stored twice.
-    pub async fn store(&mut self, mut batch: Vec<Job>) -> Vec<Job> {
         self.used = Instant::now();
-        // An expired job must not be stored: the one before it may have been given up.
-        batch.extract_if(.., |job| job.since.elapsed() >= self.settings.deadline).for_each(Job::expire);
-        let Some(oldest) = batch.iter().map(|job| job.since).min() else { return batch };
-        let deadline = (oldest + self.settings.deadline).max(Instant::now() + MIN_BATCH_TIME);
-        match self.commit(&batch, deadline).await {
-            Ok(stored) => self.finish_stored(batch, &stored),
-            Err(Failed::BadValue(reason)) if batch.len() == 1 => {
-                log::error!(source = batch[0].event.source.as_ref(), event_id = batch[0].event.event_id.as_str();
-                    "the database rejects an event: {reason}");
-                finish_all(batch, &StoreOutcome::NotStorable { reason });
+        let preparing = async {
+            let connection = self.database.connection().await?;
+            if connection.is_read_only() {
+                return Err(StoreError::ReadOnly);
             }
-            Err(Failed::BadValue(reason)) if !is_shared(&batch) => {
-                log::warn!(lane = self.number, rows = batch.len();
-                    "the database rejects a batch, storing it row by row: {reason}");
-                return Box::pin(self.store_singly(batch)).await;
+            for statement in [store::LOCK_HEADS, store::APPEND] {
+                connection.statement(statement).await?;
             }
-            Err(Failed::BadValue(reason) | Failed::Lost(reason) | Failed::Retry(reason)) => {
-                return self.without_expired(batch, reason);
-            }
+            Ok(())
+        };
+        if let Err(error) = preparing.await {
+            self.database.close();
+            self.failed(error).await;
         }
-        Vec::new()
     }
 
-    /// Stores the rows one by one, so that only the bad row gets an error.
-    async fn store_singly(&mut self, batch: Vec<Job>) -> Vec<Job> {
-        let mut left = Vec::new();
-        for job in batch {
-            match left.is_empty() {
-                true => left = self.store(vec![job]).await,
-                false => left.push(job),
-            }
+    /// Stores a batch and finishes its jobs. Leaves those in `jobs` that must be tried again.
+    pub async fn store(&mut self, jobs: &mut Vec<Job>) {
+        self.used = Instant::now();
+        if let Err(error) = self.store_all(jobs).await {
+            self.settings.metrics.batches_retried.inc();
+            self.failed(error).await;
         }
-        left
     }
 
-    /// Finishes the jobs whose deadline has passed, and returns the others.
-    fn without_expired(&self, batch: Vec<Job>, reason: String) -> Vec<Job> {
-        let (expired, left): (Vec<_>, Vec<_>) =
-            batch.into_iter().partition(|job| job.since.elapsed() >= self.settings.deadline);
-        if left.first().is_some_and(|job| !job.has_failed) {
-            log::warn!(lane = self.number, rows = left.len(); "cannot store a batch, trying again: {reason}");
+    /// Does everything that storing an event needs, but keeps no event.
+    pub async fn try_storing(&mut self) {
+        self.used = Instant::now();
+        let event = NewEvent::for_trial(self.settings.clock.now());
+        let trying = async {
+            let connection = self.database.connection().await?;
+            self.repair(&connection).await?;
+            Ok(burst::trial(&connection, &event).await?)
+        };
+        match trying.await {
+            Ok(()) => self.succeeded(),
+            Err(error) => self.failed(error).await,
         }
-        if !expired.is_empty() {
-            log::error!(lane = self.number, rows = expired.len();
-                "gave up on events; it is unknown whether they were stored: {reason}");
-        }
-        finish_all(expired, &StoreOutcome::Unavailable { reason });
-        left
     }
 
-    /// Sends the same batch, with the same keys, until the result is certain. A query for the rows could miss them
-    /// while the commit of a lost connection is still being flushed. Sending again waits for that commit on the heads'
-    /// locks, and then finds the rows.
-    async fn commit(&mut self, batch: &[Job], deadline: Instant) -> Result<Vec<Stored>, Failed> {
-        let mut repairs = 0;
-        let mut last = String::from("the database cannot be reached");
-        loop {
-            if Instant::now() >= deadline {
-                return Err(Failed::Retry(last));
+    async fn store_all(&mut self, jobs: &mut Vec<Job>) -> Result<(), StoreError> {
+        let connection = self.database.connection().await?;
+        if jobs.iter().any(Job::is_held) {
+            // This process may have been cut off while a source was deleted or a secret withdrawn.
+            let LaneSettings { sources, outages, .. } = &self.settings;
+            sources.refresh(&connection).await?;
+            for job in jobs.extract_if(.., |job| job.is_held() && !job.is_still_genuine(sources)) {
+                job.count(outages, Fate::Withdrawn);
             }
-            let connection = self.connected(deadline).await?;
-            match self.try_once(&connection, batch, deadline).await {
-                Ok(Some(stored)) => return Ok(stored),
-                Ok(None) => {
-                    last = "append did not store the batch".to_owned();
-                    repairs += 1;
-                    match timeout(REPAIR_TIMEOUT, self.repair(&connection)).await {
-                        Ok(Ok(())) if repairs <= MAX_REPAIRS => {}
-                        Ok(Ok(())) => {
-                            self.back_off(deadline).await;
-                            return Err(Failed::Retry(last));
-                        }
-                        Ok(Err(error)) => {
-                            last = error.to_string();
-                            self.back_off(deadline).await;
-                        }
-                        Err(_) => {
-                            last = "the database did not respond in time".to_owned();
-                            self.database.close();
-                        }
-                    }
+        }
+        let mut rows = jobs.len();
+        while !jobs.is_empty() {
+            match self.commit(&connection, &jobs[..rows]).await {
+                Ok(stored) => self.finish_stored(jobs.drain(..rows), &stored),
+                Err(error) if error.failure() != Failure::BadValue || is_shared(&jobs[..rows]) => {
+                    return Err(error);
                 }
-                Err(Failed::Lost(reason)) => last = reason,
-                Err(failed) => return Err(failed),
+                Err(error) if rows > 1 => {
+                    log::warn!(lane = self.number, rows; "the database rejects a batch, storing it row by row: {error}");
+                    rows = 1;
+                }
+                Err(error) => {
+                    let (job, reason) = (jobs.remove(0), error.to_string());
+                    log::error!(source = job.event.source.as_ref(), event_id = job.event.event_id.as_str();
+                        "the database rejects an event: {reason}");
+                    self.finish(job, StoreOutcome::NotStorable { reason }, Fate::NotStorable);
+                }
             }
         }
+        Ok(())
     }
 
-    async fn try_once(
+    async fn commit(
         &mut self,
         connection: &Arc<Connection>,
-        batch: &[Job],
-        deadline: Instant,
-    ) -> Result<Option<Vec<Stored>>, Failed> {
-        let started = Instant::now();
-        let limit =
-            BURST_TIMEOUT.min(deadline.saturating_duration_since(started)).max(Duration::from_millis(100));
-        let result = timeout(limit, self.send(connection, batch)).await;
-        let error = match result.map_err(StoreError::from).and_then(|sent| Ok(sent?)) {
-            Ok(stored) => {
-                self.metrics.commit_seconds.observe(started.elapsed().as_secs_f64());
-                self.pause.reset();
-                return Ok(stored);
+        jobs: &[Job],
+    ) -> Result<Vec<Stored>, StoreError> {
+        let bytes: usize = jobs.iter().map(|job| job.event.size()).sum();
+        let _sending = connection.allow_extra(Duration::from_secs((bytes / BYTES_PER_SECOND) as u64));
+        for _ in 0..=MAX_REPAIRS {
+            let started = Instant::now();
+            let stored = self.send(connection, jobs).await?;
+            self.settings.metrics.commit_seconds.observe(started.elapsed().as_secs_f64());
+            match stored {
+                Some(stored) => return Ok(stored),
+                None => self.repair(connection).await?,
             }
-            Err(error) => error,
-        };
-        let reason = error.to_string();
-        if error.failure() != Failure::BadValue {
-            self.metrics.batches_retried.inc();
         }
-        Err(match error.failure() {
-            Failure::BadValue => Failed::BadValue(reason),
-            Failure::Contended => Failed::Retry(reason),
-            Failure::Lost => {
-                self.database.close();
-                Failed::Lost(reason)
-            }
-            // A demoted server accepts connections but rejects every write. Back off, or this would reconnect in a
-            // loop.
-            Failure::ReadOnly => {
-                self.database.close();
-                self.back_off(deadline).await;
-                Failed::Lost(reason)
-            }
-            Failure::Cancelled | Failure::Exhausted => {
-                self.back_off(deadline).await;
-                Failed::Retry(reason)
-            }
-            // Often today's partition is missing: after a suspend, nothing may have created it yet.
-            Failure::Other => {
-                match timeout(REPAIR_TIMEOUT, partitions::create_missing(connection)).await {
-                    Ok(Ok(true)) => {}
-                    Ok(_) => self.back_off(deadline).await,
-                    Err(_) => self.database.close(),
-                }
-                Failed::Retry(reason)
-            }
-        })
+        Err(StoreError::Unusable("append did not store the batch".to_owned()))
     }
 
     async fn send(
@@ -244,12 +176,6 @@ impl Committer {
         }
     }
 
-    /// Waits before the next attempt. The pause grows until a batch is committed.
-    async fn back_off(&mut self, deadline: Instant) {
-        let left = deadline.saturating_duration_since(Instant::now());
-        tokio::time::sleep(self.pause.next_pause().min(left)).await;
-    }
-
     /// Raises the heads if the server's timeline has changed, because append writes nothing in that case.
     async fn repair(&self, connection: &Connection) -> Result<(), StoreError> {
         let missing = || StoreError::Unusable("log_state is empty; run `hooksctl migrate`".to_owned());
@@ -257,7 +183,7 @@ impl Committer {
         if row.get("timeline_changed") {
             let raised = connection.row(store::RAISE_HEADS, &[]).await?;
             if raised.is_some_and(|row| row.get("raised")) {
-                self.metrics.heads_raised.inc();
+                self.settings.metrics.heads_raised.inc();
                 log::warn!(
                     "the database was promoted or restored: raised every source's sequence numbers above all that were used"
                 );
@@ -266,53 +192,63 @@ impl Committer {
         Ok(())
     }
 
-    /// The open connection, or a new one. Tries only once, because another lane may still be connected.
-    async fn connected(&mut self, deadline: Instant) -> Result<Arc<Connection>, Failed> {
-        let limit = Duration::from_secs(3).min(deadline.saturating_duration_since(Instant::now()));
-        let reason = match timeout(limit.max(Duration::from_millis(50)), self.prepared()).await {
-            Ok(Ok(connection)) => return Ok(connection),
-            Ok(Err(error)) => error.to_string(),
-            Err(_) => "no response in time".to_owned(),
-        };
-        self.database.close();
-        self.back_off(deadline).await;
-        Err(Failed::Retry(format!("the database cannot be reached: {reason}")))
+    fn succeeded(&mut self) {
+        self.pause.reset();
+        self.settings.outages.succeeded();
     }
 
-    /// A connection with the statements of a burst prepared, so that a burst needs only one round trip.
-    async fn prepared(&mut self) -> Result<Arc<Connection>, StoreError> {
-        let connection = self.database.connection().await?;
-        for statement in [store::LOCK_HEADS, store::APPEND] {
-            connection.statement(statement).await?;
-        }
-        Ok(connection)
-    }
-
-    fn finish_stored(&mut self, batch: Vec<Job>, stored: &[Stored]) {
-        self.metrics.batches.inc();
-        self.metrics.batch_rows.observe(batch.len() as f64);
-        let mut fresh: BTreeSet<Arc<str>> = BTreeSet::new();
-        for (job, &Stored { sequence, is_new }) in batch.into_iter().zip(stored) {
-            if is_new {
-                fresh.insert(job.event.source.clone());
-                job.finish(StoreOutcome::Stored { sequence });
-            } else {
-                job.finish(StoreOutcome::Duplicate { sequence });
+    /// Reports a failure, removes its cause if it can, and waits before the next attempt. The pause grows until a batch
+    /// is committed.
+    async fn failed(&mut self, error: StoreError) {
+        self.settings.outages.failed(&error);
+        match error.failure() {
+            // Waiting for the lock was the pause. A batch with a bad value is split by source.
+            Failure::Contended | Failure::BadValue => return,
+            // A demoted server accepts connections but rejects every write.
+            Failure::Lost | Failure::ReadOnly => self.database.close(),
+            Failure::Cancelled | Failure::Exhausted => {}
+            // Often today's partition is missing: after a suspend, nothing may have created it yet.
+            Failure::Other => {
+                if self.is_connected()
+                    && let Ok(connection) = self.database.connection().await
+                    && let Ok(true) = partitions::create_missing(&connection).await
+                {
+                    return;
+                }
             }
         }
-        if !fresh.is_empty() {
-            self.notifier.sources(fresh.iter().map(AsRef::as_ref));
+        tokio::time::sleep_until((self.used + self.pause.next_pause().min(MAX_PAUSE)).into()).await;
+    }
+
+    fn finish_stored(&mut self, jobs: impl Iterator<Item = Job>, stored: &[Stored]) {
+        self.settings.metrics.batches.inc();
+        self.settings.metrics.batch_rows.observe(stored.len() as f64);
+        let mut fresh: BTreeSet<Arc<str>> = BTreeSet::new();
+        for (job, &Stored { sequence, is_new }) in jobs.zip(stored) {
+            if is_new {
+                fresh.insert(job.event.source.clone());
+                self.finish(job, StoreOutcome::Stored { sequence }, Fate::Stored);
+            } else {
+                // Only a sender that is still waiting can ask for a redelivery.
+                self.finish(job, StoreOutcome::Duplicate { sequence }, Fate::Duplicate);
+            }
         }
+        self.succeeded();
+        if !fresh.is_empty() {
+            self.settings.notifier.sources(fresh.iter().map(AsRef::as_ref));
+        }
+    }
+
+    /// `fate` counts if the sender has already got its 503.
+    fn finish(&self, job: Job, outcome: StoreOutcome, fate: Fate) {
+        if job.since.elapsed() >= self.settings.deadline {
+            job.count(&self.settings.outages, fate);
+        }
+        job.finish(outcome);
     }
 }
 
 /// Whether a batch has events of several sources.
 fn is_shared(batch: &[Job]) -> bool {
     batch.iter().any(|job| job.event.source != batch[0].event.source)
-}
-
-fn finish_all(batch: Vec<Job>, outcome: &StoreOutcome) {
-    for job in batch {
-        job.finish(outcome.clone());
-    }
 }

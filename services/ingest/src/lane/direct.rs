@@ -47,7 +47,7 @@ impl Direct {
         if has_duplicates(jobs) {
             return Ok(None);
         }
-        let window = jobs.iter().map(|job| job.event.window_seconds).max().unwrap_or_default();
+        let window = jobs.iter().map(Job::window_seconds).max().unwrap_or_default();
         let back = (window + DAY_SECONDS - 1).div_euclid(DAY_SECONDS).max(1);
         // After an error, the statement is prepared again: a partition may be gone.
         let prepared = match self.prepared.remove(&back) {

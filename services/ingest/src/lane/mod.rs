@@ -1,90 +1,69 @@
 //! Group commit. A lane is one connection. It stores the waiting events of all sources in one transaction, and replies
 //! when the commit is flushed. The next batch collects while the current one commits.
+//!
+//! Only the sender of an event has a deadline. Connecting and committing have their own limits, so a request that has waited
+//! too long interrupts nobody else's work (ADR 27).
 
 mod batch;
 mod burst;
 mod committer;
 mod direct;
 mod dispatch;
+mod held;
+mod job;
 pub mod notifier;
 mod queue;
 
-use crate::budget::Hold;
+pub use job::{Origin, StoreOutcome, Webhook};
+
+use crate::budget::Reservation;
 use crate::event::NewEvent;
 use crate::metrics::Metrics;
+use crate::outage::Outages;
+use crate::sources::CurrentSources;
+use hooks_core::Clock;
 use hooks_core::db::Target;
+use job::Job;
 use notifier::Notifier;
 use std::time::{Duration, Instant};
 use tokio::sync::{mpsc, oneshot};
-
-/// The result of storing an event.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum StoreOutcome {
-    /// Committed with this sequence number.
-    Stored { sequence: i64 },
-    /// The event was already committed, with this sequence number.
-    Duplicate { sequence: i64 },
-    /// The database will never accept this event. The other events of its batch are not affected.
-    NotStorable { reason: String },
-    /// It is unknown whether the event was stored. The sender should retry.
-    Unavailable { reason: String },
-}
-
-/// An event to store, with the memory it holds and the channel for its result.
-#[derive(Debug)]
-pub(crate) struct Job {
-    pub event: NewEvent,
-    /// Releases the memory when the job is dropped.
-    pub hold: Hold,
-    pub reply: oneshot::Sender<StoreOutcome>,
-    pub since: Instant,
-    /// Whether it was in a batch that failed.
-    pub has_failed: bool,
-}
-
-impl Job {
-    /// Releases the memory before it responds, so that a client with a response can use that memory for its next
-    /// request.
-    fn finish(self, outcome: StoreOutcome) {
-        let Self { event, hold, reply, .. } = self;
-        drop(event);
-        drop(hold);
-        let _ = reply.send(outcome);
-    }
-
-    fn expire(self) {
-        self.finish(StoreOutcome::Unavailable { reason: "waited too long for the database".to_owned() });
-    }
-}
+use tokio::time::timeout_at;
+use tokio_util::sync::CancellationToken;
 
 /// Handle to the lanes of a process. Cheap to clone.
 #[derive(Debug, Clone)]
 pub struct Lanes {
     queue: mpsc::UnboundedSender<Job>,
     deadline: Duration,
+    outages: Outages,
 }
 
-/// Settings shared by all lanes.
+/// What all lanes share.
 #[derive(Debug, Clone)]
 pub struct LaneSettings {
     pub target: Target,
     pub lanes: usize,
+    /// How long a sender waits.
     pub deadline: Duration,
+    /// The memory for held webhooks.
+    pub max_held_bytes: usize,
+    pub sources: CurrentSources,
+    pub notifier: Notifier,
+    pub outages: Outages,
+    pub metrics: Metrics,
+    pub clock: Clock,
+    /// Tells the lanes to drop what they have not stored.
+    pub abandon: CancellationToken,
 }
 
 impl Lanes {
-    /// Returns the lanes and the task that runs them. It ends when all clones are dropped and all events are finished.
-    pub fn new(
-        settings: &LaneSettings,
-        notifier: &Notifier,
-        metrics: &Metrics,
-    ) -> (Self, impl Future<Output = ()> + use<>) {
+    /// Returns the lanes and the task that runs them. It ends when all clones are dropped and all events are finished,
+    /// or at `abandon`.
+    pub fn new(settings: LaneSettings) -> (Self, impl Future<Output = ()> + use<>) {
         // Unbounded, because the memory budget already limits the jobs.
         let (queue, arriving) = mpsc::unbounded_channel();
-        let lane =
-            |number| committer::Committer::new(number, settings.clone(), notifier.clone(), metrics.clone());
-        let deadline = settings.deadline;
-        (Self { queue, deadline }, dispatch::run((0..settings.lanes).map(lane).collect(), arriving, deadline))
+        let lanes = Self { queue, deadline: settings.deadline, outages: settings.outages.clone() };
+        (lanes, dispatch::run(settings, arriving))
     }
 
     /// Queues an event immediately. The future waits for the result; dropping it does not cancel the storing.
@@ -94,19 +73,19 @@ impl Lanes {
     pub fn store(
         &self,
         event: NewEvent,
-        hold: Hold,
+        origin: Origin,
+        memory: Reservation,
         since: Instant,
-    ) -> impl Future<Output = StoreOutcome> + use<> {
+    ) -> impl Future<Output = StoreOutcome> + use<'_> {
         let (reply, result) = oneshot::channel();
-        // If the lane has ended, this drops the job, and `result` ends.
-        let _ = self.queue.send(Job { event, hold, reply, since, has_failed: false });
-        // The lane replies within its own deadline. This timeout is only for a lane that hangs.
-        let limit = self.deadline + Duration::from_secs(5);
+        let job =
+            Job { event, origin, memory, reply, since, number: 0, has_failed: false, held_seconds: None };
+        // If the lanes have ended, this drops the job, and `result` ends.
+        let _ = self.queue.send(job);
         async move {
-            match tokio::time::timeout(limit, result).await {
+            match timeout_at((since + self.deadline).into(), result).await {
                 Ok(Ok(outcome)) => outcome,
-                Ok(Err(_)) => StoreOutcome::Unavailable { reason: "the service is stopping".to_owned() },
-                Err(_) => StoreOutcome::Unavailable { reason: "no reply from the lane".to_owned() },
+                Ok(Err(_)) | Err(_) => StoreOutcome::Unavailable { reason: self.outages.reason() },
             }
         }
     }

@@ -15,7 +15,6 @@ const MAX_PAYLOAD_BYTES: usize = 7_000;
 /// While events come singly, each is announced at once. After this time, more events are waiting only under load.
 const SHORT_INTERVAL: Duration = Duration::from_millis(1);
 const LOAD_INTERVAL: Duration = Duration::from_millis(10);
-const SEND_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Collects names of sources. A background task sends them immediately, but under load at most once every 10 ms.
 #[derive(Debug, Clone, Default)]
@@ -94,7 +93,7 @@ impl Waiting {
 
 async fn send(database: &mut ReconnectingConnection, pending: &BTreeSet<String>) -> Result<(), StoreError> {
     let connection = database.connection().await?;
-    Ok(timeout(SEND_TIMEOUT, notify(&connection, &payload(pending))).await??)
+    Ok(notify(&connection, &payload(pending)).await?)
 }
 
 fn payload(pending: &BTreeSet<String>) -> String {

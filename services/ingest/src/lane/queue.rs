@@ -1,93 +1,253 @@
-//! The events that wait for a lane. A source is in at most one batch at a time, so its events keep their order.
+//! The events that wait for a lane. A source is in at most one batch at a time, and its held events come first, so its
+//! events keep their order.
 
-use super::Job;
+use super::held::Held;
+use super::{Job, LaneSettings};
+use crate::outage::{Fate, Outages};
+use hooks_core::Clock;
 use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
+use time::OffsetDateTime;
 
 /// The most rows in a batch. Larger batches cost more per row, because PostgreSQL scans an array for each subscript.
 const MAX_ROWS: usize = 256;
 /// The most bytes in a batch. A single row may be larger.
 const MAX_BYTES: usize = 4 << 20;
 
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub struct Queue {
     /// Has an entry for each source that is in `ready` or in a batch.
-    waiting: HashMap<Arc<str>, VecDeque<Job>>,
+    lines: HashMap<Arc<str>, Line>,
     /// Sources that have jobs and are in no batch. The first one has waited longest.
     ready: VecDeque<Arc<str>>,
+    last_number: u64,
+    holding: Holding,
+}
+
+/// The jobs of one source.
+#[derive(Debug, Default)]
+struct Line {
+    held: Held,
+    /// Their senders are still waiting.
+    waiting: VecDeque<Job>,
+}
+
+/// The limits of holding, and how much is held now.
+#[derive(Debug)]
+struct Holding {
+    deadline: Duration,
+    max_bytes: usize,
+    /// In lines and in batches together.
+    total: Amount,
+    clock: Clock,
+    outages: Outages,
+}
+
+/// An amount of held events.
+#[derive(Debug, Default, Clone, Copy)]
+pub struct Amount {
+    pub events: usize,
+    pub bytes: usize,
 }
 
 /// Jobs for one transaction. Their sources get no other batch until [`Queue::release`].
 #[derive(Debug, Default)]
 pub struct Batch {
     sources: Vec<Arc<str>>,
+    /// The held jobs with which it began.
+    held: Amount,
     pub jobs: Vec<Job>,
 }
 
 impl Queue {
+    pub fn new(settings: &LaneSettings) -> Self {
+        let holding = Holding {
+            deadline: settings.deadline,
+            max_bytes: settings.max_held_bytes,
+            total: Amount::default(),
+            clock: settings.clock.clone(),
+            outages: settings.outages.clone(),
+        };
+        Self { lines: HashMap::new(), ready: VecDeque::new(), last_number: 0, holding }
+    }
+
     pub fn push(&mut self, job: Job) {
-        let jobs = self.waiting.entry(job.event.source.clone()).or_insert_with_key(|source| {
+        let line = self.lines.entry(job.event.source.clone()).or_insert_with_key(|source| {
             self.ready.push_back(source.clone());
-            VecDeque::new()
+            Line::default()
         });
-        jobs.push_back(job);
+        self.last_number += 1;
+        line.waiting.push_back(Job { number: self.last_number, ..job });
     }
 
     pub fn has_batch(&self) -> bool {
         !self.ready.is_empty()
     }
 
-    /// Takes the jobs of one source after the other, until the batch is full.
+    /// Whether there is no job, neither here nor in a batch.
+    pub fn is_empty(&self) -> bool {
+        self.lines.is_empty()
+    }
+
+    pub fn held(&self) -> Amount {
+        self.holding.total
+    }
+
+    /// Takes the jobs of one source after the other, until the batch is full. It is empty if all have expired.
     pub fn take(&mut self) -> Batch {
-        let (mut batch, mut bytes) = (Batch::default(), 0);
-        while let Some(jobs) = self.ready.front().and_then(|source| self.waiting.get_mut(source)) {
+        let (mut batch, mut bytes, now) = (Batch::default(), 0, Instant::now());
+        while let Some(line) = self.ready.front().and_then(|source| self.lines.get_mut(source)) {
+            // A job that is overdue and not held must not be stored: the one before it may have been given up.
+            self.holding.settle_overdue(line, now);
             let before = batch.jobs.len();
-            while let Some(job) = jobs.front() {
-                bytes += job.event.size();
-                if !batch.accepts(job, bytes) {
+            while let Some(job) = line.held.oldest().or(line.waiting.front()) {
+                if !batch.accepts(job, bytes + job.event.size()) {
                     break;
                 }
-                batch.jobs.extend(jobs.pop_front());
+                let Some(mut job) = line.held.pop_oldest().or_else(|| line.waiting.pop_front()) else {
+                    break;
+                };
+                if job.is_held() {
+                    batch.held.add(&job);
+                    let now = self.holding.clock.now();
+                    if has_expired(&job, now) {
+                        job.count(&self.holding.outages, Fate::Expired);
+                        continue;
+                    }
+                    job.held_seconds =
+                        job.webhook().map(|webhook| (now - webhook.verified_at).whole_seconds().max(0));
+                }
+                bytes += job.event.size();
+                batch.jobs.push(job);
             }
-            if batch.jobs.len() == before {
+            if batch.jobs.len() == before && !line.is_empty() {
                 break;
             }
             batch.sources.extend(self.ready.pop_front());
         }
+        self.make_room();
         batch
     }
 
     /// Ends a batch. Its remaining jobs are the next ones of their sources, and will not share a batch with other
     /// sources.
     pub fn release(&mut self, batch: Batch) {
+        self.holding.total.subtract(batch.held);
+        let now = Instant::now();
         for job in batch.jobs.into_iter().rev() {
-            self.waiting
-                .entry(job.event.source.clone())
-                .or_default()
-                .push_front(Job { has_failed: true, ..job });
+            let (line, job) =
+                (self.lines.entry(job.event.source.clone()).or_default(), Job { has_failed: true, ..job });
+            match now >= job.since + self.holding.deadline {
+                true => self.holding.settle(line, job),
+                false => line.waiting.push_front(job),
+            }
         }
         for source in batch.sources {
-            match self.waiting[&source].is_empty() {
-                true => drop(self.waiting.remove(&source)),
+            match self.lines[&source].is_empty() {
+                true => drop(self.lines.remove(&source)),
                 false => self.ready.push_back(source),
+            }
+        }
+        self.make_room();
+    }
+
+    /// Holds or drops the jobs whose senders have stopped waiting, so that an outage does not fill the memory.
+    pub fn settle_overdue(&mut self) {
+        let now = Instant::now();
+        self.lines.values_mut().for_each(|line| self.holding.settle_overdue(line, now));
+        self.make_room();
+        self.forget_empty();
+    }
+
+    /// Drops the held jobs whose time is over. This reads all of them.
+    pub fn drop_expired(&mut self) {
+        let now = self.holding.clock.now();
+        for line in self.lines.values_mut() {
+            for job in line.held.remove_where(|job| has_expired(job, now)) {
+                self.holding.drop_held(&job, Fate::Expired);
+            }
+        }
+        self.forget_empty();
+    }
+
+    /// Drops everything, because the process stops.
+    pub fn abandon(mut self) {
+        for line in self.lines.values_mut() {
+            for job in line.held.remove_where(|_| true).iter().chain(&line.waiting) {
+                job.count(&self.holding.outages, Fate::Stopped);
             }
         }
     }
 
-    /// Finishes jobs whose deadline has passed, so that an outage neither keeps senders waiting nor fills the memory.
-    pub fn expire(&mut self, deadline: Duration) {
-        for jobs in self.waiting.values_mut() {
-            let expired = jobs.iter().take_while(|job| job.since.elapsed() >= deadline).count();
-            jobs.drain(..expired).for_each(Job::expire);
+    /// Drops the newest events of the source that holds most, so that one busy source cannot displace the others.
+    fn make_room(&mut self) {
+        while self.holding.total.bytes > self.holding.max_bytes
+            && let Some(line) = self.lines.values_mut().max_by_key(|line| line.held.bytes())
+            && let Some(job) = line.held.pop_newest()
+        {
+            self.holding.drop_held(&job, Fate::NoCapacity);
         }
+    }
+
+    fn forget_empty(&mut self) {
         self.ready.retain(|source| {
-            let is_empty = self.waiting[source].is_empty();
+            let is_empty = self.lines[source].is_empty();
             if is_empty {
-                self.waiting.remove(source);
+                self.lines.remove(source);
             }
             !is_empty
         });
+    }
+}
+
+impl Line {
+    fn is_empty(&self) -> bool {
+        self.waiting.is_empty() && self.held.len() == 0
+    }
+}
+
+impl Holding {
+    fn settle_overdue(&mut self, line: &mut Line, now: Instant) {
+        while line.waiting.front().is_some_and(|job| now >= job.since + self.deadline)
+            && let Some(job) = line.waiting.pop_front()
+        {
+            self.settle(line, job);
+        }
+    }
+
+    /// Holds or drops a job whose sender has stopped waiting.
+    fn settle(&mut self, line: &mut Line, mut job: Job) {
+        if job.webhook().is_none_or(|webhook| webhook.hold_until.is_none()) {
+            return job.count(&self.outages, Fate::NotHeld);
+        }
+        self.outages.begin(job.since);
+        job.begin_holding();
+        self.total.subtract(Amount { events: line.held.len(), bytes: line.held.bytes() });
+        line.held.insert(job);
+        self.total.events += line.held.len();
+        self.total.bytes += line.held.bytes();
+    }
+
+    fn drop_held(&mut self, job: &Job, fate: Fate) {
+        self.total.subtract(Amount { events: 1, bytes: job.event.size() });
+        job.count(&self.outages, fate);
+    }
+}
+
+fn has_expired(job: &Job, now: OffsetDateTime) -> bool {
+    job.webhook().and_then(|webhook| webhook.hold_until).is_none_or(|until| now >= until)
+}
+
+impl Amount {
+    fn add(&mut self, job: &Job) {
+        self.events += 1;
+        self.bytes += job.event.size();
+    }
+
+    fn subtract(&mut self, other: Self) {
+        self.events -= other.events;
+        self.bytes -= other.bytes;
     }
 }
 

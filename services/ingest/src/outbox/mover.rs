@@ -3,7 +3,7 @@
 
 use super::pace::Pace;
 use super::row;
-use crate::lane::StoreOutcome;
+use crate::lane::{Origin, StoreOutcome};
 use crate::metrics::OutboxLabel;
 use crate::sources::ReadySource;
 use crate::state::Ingest;
@@ -25,8 +25,6 @@ use tokio::time::timeout;
 use tokio_postgres::Row;
 use tokio_postgres::error::SqlState;
 
-/// The server cancels a statement after five seconds, unless it hangs or its owner prevents that.
-const STATEMENT_TIMEOUT: Duration = Duration::from_secs(7);
 /// After this time without a renewal, another process moves the events.
 const LEASE: Duration = Duration::from_secs(20);
 /// How often a process tries to get the lease.
@@ -123,17 +121,17 @@ impl Mover {
 
     /// Moves events until something fails.
     async fn serve(&self, pause: &mut Reconnect) -> Result<Infallible, StoreError> {
-        let connection = timeout(4 * STATEMENT_TIMEOUT, connect(&self.target, &CONNECTION_OPTIONS)).await??;
+        let connection = connect(&self.target, &CONNECTION_OPTIONS).await?;
         self.check_role(&connection).await?;
-        with_timeout(connection.batch_execute(store::READ_COMMITTED)).await?;
+        connection.batch_execute(store::READ_COMMITTED).await?;
         let key: i64 = rand::random();
-        with_timeout(connection.run(store::HOLD_KEY, &[&key])).await?;
+        connection.run(store::HOLD_KEY, &[&key]).await?;
         while !self.lease(&connection, key).await? {
             tokio::time::sleep(LEASE_INTERVAL).await;
             self.read_state(&connection).await?;
             self.report(Some(LOCKED), MAX_SILENCE).await;
         }
-        with_timeout(connection.run(store::RETRY_HELD, &[])).await?;
+        connection.run(store::RETRY_HELD, &[]).await?;
         let (mut hints, _) = listen(self.target.clone(), "hooks-ingest outbox");
         let mut pace = Pace::new(Instant::now());
         // The deletions before a restart are not known.
@@ -141,7 +139,7 @@ impl Mover {
         let mut next_turn = Instant::now();
         loop {
             if self.reloaded.notified().now_or_never().is_some() {
-                with_timeout(connection.run(store::RETRY_HELD, &[])).await?;
+                connection.run(store::RETRY_HELD, &[]).await?;
                 checked = None;
             }
             let is_due = checked.is_none_or(|at| at.elapsed() >= CHECK_INTERVAL);
@@ -161,12 +159,11 @@ impl Mover {
                 self.report(self.read_state(&connection).await?.as_deref(), Duration::ZERO).await;
             }
             if let Some(lease) = pace.count(moved, Instant::now()) {
-                with_timeout(connection.run(store::ANNOUNCE_LISTENING, &[&(lease.as_millis() as i64)]))
-                    .await?;
+                connection.run(store::ANNOUNCE_LISTENING, &[&(lease.as_millis() as i64)]).await?;
             }
             deleted += moved;
             if deleted >= ROWS_PER_PARTITION && next_turn <= Instant::now() {
-                match timeout(STATEMENT_TIMEOUT, connection.row(store::TAKE_TURN, &[])).await? {
+                match connection.row(store::TAKE_TURN, &[]).await {
                     Ok(_) => deleted = 0,
                     // Each attempt delays events by its lock timeout, and pg_dump keeps its lock for hours.
                     Err(_) => next_turn = Instant::now() + CHECK_INTERVAL,
@@ -183,11 +180,10 @@ impl Mover {
         if !self.checks_role {
             return Ok(());
         }
-        let relay = with_timeout(self.pool.get().await?.rows(store::RELAY_IDENTITY, &[])).await?.remove(0);
+        let relay = self.pool.get().await?.rows(store::RELAY_IDENTITY, &[]).await?.remove(0);
         let (cluster, database): (i64, &str) = (relay.try_get("cluster")?, relay.try_get("database")?);
         let roles: Vec<Option<&str>> = relay.try_get("roles")?;
-        let here =
-            with_timeout(connection.rows(store::MOVER_ROLE, &[&cluster, &database, &roles])).await?.remove(0);
+        let here = connection.rows(store::MOVER_ROLE, &[&cluster, &database, &roles]).await?.remove(0);
         match here.try_get::<_, Option<&str>>("powerful")? {
             Some(powerful) if !here.try_get::<_, bool>("is_relay")? => Err(StoreError::Unusable(format!(
                 "the role {} must not move events, because the owner of this database could use the rights of {}: create \
@@ -204,9 +200,7 @@ impl Mover {
     /// Takes or renews the lease. False if another session has it.
     async fn lease(&self, connection: &Connection, key: i64) -> Result<bool, StoreError> {
         let last = self.last_key.load(Ordering::Relaxed);
-        let is_ours = with_timeout(connection.run(store::LEASE_OUTBOX, &[&key, &last, &LEASE.as_secs_f64()]))
-            .await?
-            > 0;
+        let is_ours = connection.run(store::LEASE_OUTBOX, &[&key, &last, &LEASE.as_secs_f64()]).await? > 0;
         if is_ours {
             self.last_key.store(key, Ordering::Relaxed);
         }
@@ -215,7 +209,7 @@ impl Mover {
 
     /// Notes the age of the oldest event. Returns the problem, if events cannot be moved.
     async fn read_state(&self, connection: &Connection) -> Result<Option<String>, StoreError> {
-        let Some(row) = with_timeout(connection.row(store::OUTBOX_STATE, &[])).await? else {
+        let Some(row) = connection.row(store::OUTBOX_STATE, &[]).await? else {
             return Ok(None);
         };
         let age = row.try_get::<_, Option<f64>>("age")?.and_then(|age| Duration::try_from_secs_f64(age).ok());
@@ -242,7 +236,7 @@ impl Mover {
                 limits.push(self.body_limit(&source) as i64);
             }
         }
-        with_timeout(connection.run(store::ALLOW_PUBLISHERS, &[&sources, &roles, &limits])).await?;
+        connection.run(store::ALLOW_PUBLISHERS, &[&sources, &roles, &limits]).await?;
         Ok(())
     }
 
@@ -253,8 +247,7 @@ impl Mover {
         let sources = self.publish.keys().filter_map(|name| self.ingest.sources.get(name));
         let largest = sources.map(|source| self.body_limit(&source)).max().unwrap_or(0);
         let largest = i32::try_from(largest).unwrap_or(i32::MAX);
-        let rows =
-            with_timeout(connection.rows(store::TAKE_OUTBOX, &[&MAX_ROWS, &MAX_BYTES, &largest])).await?;
+        let rows = connection.rows(store::TAKE_OUTBOX, &[&MAX_ROWS, &MAX_BYTES, &largest]).await?;
         let since = Instant::now();
         for row in rows {
             let key: RowKey = (row.try_get("position")?, row.try_get("event_id")?);
@@ -266,9 +259,9 @@ impl Mover {
                 }
             };
             // If the memory budget is used up, the next batch takes the rest.
-            let Ok(hold) = self.ingest.budget.reserve(event.body.len() as u64) else { break };
+            let Ok(memory) = self.ingest.budget.reserve(event.body.len() as u64) else { break };
             keys.push(key);
-            storing.push(self.ingest.commit(event, hold, began, since));
+            storing.push(self.ingest.commit(event, Origin::Retrying, memory, began, since));
         }
         let (mut done, mut unavailable) = (vec![], None);
         for (key, outcome) in keys.into_iter().zip(join_all(storing).await) {
@@ -280,9 +273,7 @@ impl Mover {
         }
         let (positions, ids): (Vec<_>, Vec<_>) = done.into_iter().unzip();
         // Otherwise the same rows would be read again and again, without a pause.
-        if !ids.is_empty()
-            && with_timeout(connection.run(store::DELETE_MOVED, &[&positions, &ids])).await? == 0
-        {
+        if !ids.is_empty() && connection.run(store::DELETE_MOVED, &[&positions, &ids]).await? == 0 {
             let message =
                 "moved events cannot be deleted from hooks.outbox; remove its triggers, rules and policies";
             return Err(StoreError::Unusable(message.to_owned()));
@@ -291,7 +282,7 @@ impl Mover {
         for ((position, id), problem) in invalid {
             let problem = printable(&problem, 300);
             log::error!(outbox = self.name.as_str(), position; "cannot move an event: {problem}");
-            with_timeout(connection.run(store::HOLD, &[&position, &id, &problem])).await?;
+            connection.run(store::HOLD, &[&position, &id, &problem]).await?;
         }
         match unavailable {
             Some(reason) => {
@@ -314,20 +305,14 @@ impl Mover {
     async fn report(&self, problem: Option<&str>, keep: Duration) {
         let stored = async {
             let connection = self.pool.get().await?;
-            with_timeout(connection.run(store::REPORT_OUTBOX, &[&self.name, &problem, &keep.as_secs_f64()]))
-                .await
+            Ok::<_, StoreError>(
+                connection.run(store::REPORT_OUTBOX, &[&self.name, &problem, &keep.as_secs_f64()]).await?,
+            )
         };
         if let Err(error) = stored.await {
             log::debug!(outbox = self.name.as_str(); "cannot report the state of the outbox: {error}");
         }
     }
-}
-
-/// Gives up on a statement that the server does not respond to.
-async fn with_timeout<T>(
-    statement: impl Future<Output = Result<T, tokio_postgres::Error>>,
-) -> Result<T, StoreError> {
-    Ok(timeout(STATEMENT_TIMEOUT, statement).await??)
 }
 
 /// Describes an error, with the remedy if the installation is incomplete.

@@ -55,7 +55,7 @@ impl Published {
         let mut body_sha256 = Sha256::digest(&self.body).into();
         let dedupe = self.key.as_ref().map(|key| Dedupe::Ids(vec![key.clone(), self.event_type.clone()]));
         let (dedupe_key, window) = identity(
-            dedupe.map(|dedupe| (dedupe, source.key_window())),
+            dedupe.as_ref().map(|dedupe| (dedupe, source.key_window())),
             DuplicatePolicy::SameBody,
             &body_sha256,
             &self.event_id,

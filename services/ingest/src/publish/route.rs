@@ -3,7 +3,7 @@
 use super::Published;
 use crate::body::{self, BodyError};
 use crate::error::IngestError;
-use crate::lane::StoreOutcome;
+use crate::lane::{Origin, StoreOutcome};
 use crate::request::content_length;
 use crate::sources::ReadySource;
 use crate::state::Ingest;
@@ -46,10 +46,10 @@ impl Ingest {
             let message = "this source takes webhooks; publish to a source with `verifier: publish`";
             return Err(IngestError::BadEvent(message.into()));
         }
-        let (mut hold, cut) = self.budget.hold(None);
-        let reading = body::read(&mut payload, content_length(request), source.body_limit, &hold);
+        let (mut memory, cut) = self.budget.register(None);
+        let reading = body::read(&mut payload, content_length(request), source.body_limit, &memory);
         let body = Abortable::new(reading, cut).await.unwrap_or(Err(BodyError::Cut))?;
-        hold.protect().map_err(BodyError::from)?;
+        memory.protect().map_err(BodyError::from)?;
         let events = self.read(request, &source, &body)?;
         let results = self.store_published(&source, events).await?;
         // Strings and numbers cannot fail to serialise.
@@ -119,7 +119,13 @@ impl Ingest {
         let mut storing = Vec::new();
         for event in ready {
             // The request holds the memory of all bodies.
-            storing.push(self.commit(event, self.budget.reserve(0).map_err(BodyError::from)?, began, since));
+            storing.push(self.commit(
+                event,
+                Origin::Retrying,
+                self.budget.reserve(0).map_err(BodyError::from)?,
+                began,
+                since,
+            ));
         }
         let outcomes = join_all(storing).await;
         let original = |outcome: &StoreOutcome| match outcome {

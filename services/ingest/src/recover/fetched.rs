@@ -2,7 +2,7 @@
 
 use crate::body::BodyError;
 use crate::error::IngestError;
-use crate::lane::StoreOutcome;
+use crate::lane::{Origin, StoreOutcome};
 use crate::request::Incoming;
 use crate::sources::ReadySource;
 use crate::state::Ingest;
@@ -40,12 +40,13 @@ impl Ingest {
             Verdict::Rejected(rejection) => return Err(rejected(source, rejection)),
             Verdict::Challenge(_) => return Err(IngestError::NotStorable),
         };
-        let (mut hold, _) = self.budget.hold(None);
-        hold.grow(checked.incoming.body.len() as u64)
-            .and_then(|()| hold.protect())
+        let (mut memory, _) = self.budget.register(None);
+        memory
+            .grow(checked.incoming.body.len() as u64)
+            .and_then(|()| memory.protect())
             .map_err(BodyError::from)?;
         let event = self.event(source, checked, verified, None, None);
-        match self.lanes.store(event, hold, Instant::now()).await {
+        match self.lanes.store(event, Origin::Retrying, memory, Instant::now()).await {
             StoreOutcome::Stored { .. } => Ok(true),
             StoreOutcome::Duplicate { .. } => Ok(false),
             StoreOutcome::NotStorable { .. } => Err(IngestError::NotStorable),

@@ -27,7 +27,6 @@ use std::sync::Arc;
 use std::time::Duration;
 use time::OffsetDateTime;
 use tokio::task::JoinSet;
-use tokio::time::timeout;
 use tokio_postgres::Row;
 use tokio_util::sync::CancellationToken;
 
@@ -156,8 +155,7 @@ impl Recovery {
         loop {
             let sources = self.sources();
             let names: Vec<&str> = sources.iter().map(|source| source.name.as_ref()).collect();
-            // A server that hangs would stop all runs for good.
-            let mut rows = timeout(REQUEST_TIMEOUT, connection.rows(store::STATES, &[&names])).await??;
+            let mut rows = connection.rows(store::STATES, &[&names]).await?;
             if rows.len() < names.len() {
                 connection.run(store::ENSURE, &[&names]).await?;
                 rows = connection.rows(store::STATES, &[&names]).await?;

@@ -69,8 +69,13 @@ impl SideTasks {
 
     /// Fetches the key that a request refers to, unless it is cached.
     pub async fn fetch_key(&self, source: &ReadySource, request: &Request<'_>, now: OffsetDateTime) {
-        if let Some(wanted) = source.verifier.required_key(request) {
-            self.sources.keys().fill(&wanted, self.fetch.as_ref(), now).await;
+        let keys = self.sources.keys();
+        if let Some(wanted) =
+            source.verifier.required_key(request).filter(|wanted| !keys.is_fresh(wanted, now))
+        {
+            // Other requests may be waiting for the same key, so the fetch goes on if this one is cut.
+            let (keys, fetch) = (keys.clone(), self.fetch.clone());
+            let _ = tokio::spawn(async move { keys.fill(&wanted, fetch.as_ref(), now).await }).await;
         }
     }
 

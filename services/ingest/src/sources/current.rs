@@ -3,6 +3,7 @@
 use super::{CapturedSecret, ReadySource};
 use crate::error::IngestError;
 use hooks_core::config::Source;
+use hooks_core::db::{Connection, StoreError};
 use hooks_core::logging::printable;
 use hooks_core::sources::{Entry, LiveSources, Snapshot};
 use hooks_core::{ExposeSecret as _, Secret};
@@ -155,13 +156,24 @@ impl CurrentSources {
     }
 
     /// Keys fetched from providers. They survive every change.
-    pub fn keys(&self) -> &KeyStore {
+    pub fn keys(&self) -> &Arc<KeyStore> {
         &self.0.keys
     }
 
     /// Switches to the newest snapshot.
     pub fn update(&self) {
         self.rebuild(&mut self.0.captured.lock());
+    }
+
+    /// Applies every change that was committed before this call.
+    ///
+    /// # Errors
+    /// The sources cannot be read.
+    pub async fn refresh(&self, connection: &Connection) -> Result<(), StoreError> {
+        if !Arc::ptr_eq(&self.0.live.reload_on(connection).await?, &self.all().snapshot) {
+            self.update();
+        }
+        Ok(())
     }
 
     /// Replaces all captured secrets.

@@ -10,10 +10,10 @@ use crate::side_tasks::Redelivery;
 use hooks_core::config::{DEFAULT_BODY_LIMIT, DedupeWindow, Recover, Source};
 use hooks_core::service::StartError;
 use hooks_core::{Config, ExposeSecret as _, Secret};
-use hooks_verify::{Ack, Compiled, KeyStore, Settings, SettingsError, Verifier};
+use hooks_verify::{Ack, Compiled, KeyStore, Settings, SettingsError, Verifier, max_age};
 use serde_json::Value;
 use std::sync::Arc;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 use time::OffsetDateTime;
 
 /// A source that is ready to receive requests.
@@ -32,6 +32,8 @@ pub struct ReadySource {
     pub envelope: bool,
     pub recover: Option<Recover>,
     pub dedupe_window: DedupeWindow,
+    /// How old a signed time may be. Streams skip older events.
+    pub max_age: Option<Duration>,
     /// What the source was compiled from.
     pub definition: Arc<Source>,
     captured: Option<CapturedSecret>,
@@ -61,6 +63,7 @@ impl ReadySource {
         let ready = Self {
             name: Arc::from(source.name.as_str()),
             verifier,
+            max_age: max_age(&settings).map_err(|error| vec![error])?,
             settings,
             record_rejected: source.record_rejected,
             is_published: source.is_published(),

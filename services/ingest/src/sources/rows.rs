@@ -3,7 +3,7 @@
 use super::{CurrentSources, ReadySource, Served, Sources};
 use crate::store;
 use hooks_core::config::Retention;
-use hooks_core::db::{Pool, StoreError, describe};
+use hooks_core::db::{Pool, StoreError};
 use hooks_verify::Locations;
 use serde_json::{Map, Value, json};
 use std::sync::Arc;
@@ -61,7 +61,8 @@ impl SourceRows {
             connection.run(store::ENSURE_HEADS, &[&names]).await
         };
         write.await.map_err(|error| {
-            StoreError::Unusable(format!("cannot create the head rows of the sources: {}", describe(&error)))
+            StoreError::from(error)
+                .unless_outage(|error| format!("cannot create the head rows of the sources: {error}"))
         })?;
         Ok(sources)
     }

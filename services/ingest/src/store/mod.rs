@@ -38,6 +38,10 @@ hooks_core::statements! {
          order by day";
     /// Creates the partition of one UTC day. Must not run inside a transaction that stores events.
     pub OPEN_DAY = "select hooks_relay.ensure_events_partition($1) as opened";
+    /// Shows in the view `store_problems` why this process cannot store events.
+    pub NAME_SESSION = "select set_config('application_name', 'hooks-ingest cannot store: ' || $1, false)";
+    /// Stores the event `ingest.recovered` with the id $1 and the data $2, once. $3 is the relay's public URL.
+    pub REPORT_OUTAGE = "select hooks_relay.report_outage($1, $2, $3)";
     pub RECORD_DUPLICATE = include_str!("record_duplicate.sql");
     /// The ids of the events $2 of source $1, which are within the longest `dedupe_window`.
     pub EVENT_IDS =

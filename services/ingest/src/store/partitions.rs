@@ -20,11 +20,13 @@ pub async fn create_missing(connection: &Connection) -> Result<bool, StoreError>
                 log::info!(day:%; "created a partition of the log");
             }
             Err(error) if urgent => {
-                return Err(StoreError::Unusable(format!(
-                    "the partition of `events` for {day} (UTC) is missing and cannot be created: {}; \
-                     run `hooksctl migrate`",
-                    describe(&error)
-                )));
+                let error = StoreError::from(error);
+                return Err(error.unless_outage(|error| {
+                    format!(
+                        "the partition of `events` for {day} (UTC) is missing and cannot be created: {error}; \
+                         run `hooksctl migrate`"
+                    )
+                }));
             }
             Err(error) => log::debug!(day:%; "cannot create a partition yet: {}", describe(&error)),
         }

@@ -1,13 +1,14 @@
 //! Handles requests to `/ingest/{source}`. README.md documents the order of the steps.
 
+mod holding;
 pub mod verify;
 
 use crate::body::{self, BodyError};
-use crate::budget::Hold;
+use crate::budget::Reservation;
 use crate::error::IngestError;
 use crate::event::NewEvent;
 use crate::head::{self, TapHandle, capture};
-use crate::lane::StoreOutcome;
+use crate::lane::{Origin, StoreOutcome, Webhook};
 use crate::request::{content_length, incoming};
 use crate::side_tasks::Redelivery;
 use crate::side_tasks::rejected::Cause;
@@ -58,9 +59,9 @@ impl Ingest {
         // A trusted proxy that names no sender stands for many, so the limit per sender does not apply to it.
         let accountable =
             sender.filter(|sender| !self.trusted_proxies.iter().any(|net| net.contains(sender)));
-        let (mut hold, cut) = self.budget.hold(accountable);
+        let (mut memory, cut) = self.budget.register(accountable);
         let arriving = async {
-            let body = body::read(&mut payload, content_length(request), source.body_limit, &hold).await?;
+            let body = body::read(&mut payload, content_length(request), source.body_limit, &memory).await?;
             let incoming = incoming(request, body, sender);
             self.side_tasks.fetch_key(source, &incoming.request(), self.clock.now()).await;
             let processor = match incoming.body.len() {
@@ -72,15 +73,15 @@ impl Ingest {
         let (incoming, processor) =
             Abortable::new(arriving, cut).await.unwrap_or(Err(IngestError::NoCapacity))?;
         // From here on, the body is needed and can no longer be dropped.
-        hold.protect().map_err(BodyError::from)?;
-        let (checked, hold) = self.verify(source, incoming, hold, processor).await?;
+        memory.protect().map_err(BodyError::from)?;
+        let (checked, memory) = self.verify(source, incoming, memory, processor).await?;
         if lacks_secret(source, &checked) {
             return Err(IngestError::NeedsSecret);
         }
         self.run_side_tasks(source, &checked, raw).await?;
         match &checked.verdict {
             Verdict::Challenge(challenge) => {
-                drop(hold);
+                drop(memory);
                 Ok(self.respond_to_challenge(source, challenge))
             }
             // Handshakes can use any method, so report a rejected one before checking the method.
@@ -94,9 +95,12 @@ impl Ingest {
                     return Err(IngestError::Loop { hops });
                 }
                 let verified = verified.clone();
-                let policy = verified.duplicate_policy;
+                let (policy, verified_at) = (verified.duplicate_policy, checked.at);
+                let hold_until =
+                    self.hold_limit.and_then(|limit| holding::until(limit, source, &checked, &verified));
+                let webhook = Webhook { source: source.clone(), verified_at, hold_until };
                 let event = self.event(source, checked, verified, raw, tap);
-                self.store(source, event, policy, hold, began).await
+                self.store(source, event, webhook, policy, memory, began).await
             }
         }
     }
@@ -127,12 +131,13 @@ impl Ingest {
         &self,
         source: &ReadySource,
         event: NewEvent,
+        webhook: Webhook,
         policy: DuplicatePolicy,
-        hold: Hold,
+        memory: Reservation,
         began: OffsetDateTime,
     ) -> Result<HttpResponse, IngestError> {
         let delivery_id = event.delivery_id.clone().filter(|_| policy == DuplicatePolicy::Redelivery);
-        match self.commit(event, hold, began, Instant::now()).await {
+        match self.commit(event, Origin::Webhook(webhook), memory, began, Instant::now()).await {
             StoreOutcome::Stored { sequence } => Ok(acknowledge(source.verifier.ack(), sequence)),
             StoreOutcome::Duplicate { sequence } => {
                 let redelivery = self.duplicate(source, sequence, policy, delivery_id.as_deref()).await?;

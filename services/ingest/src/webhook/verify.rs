@@ -1,6 +1,6 @@
 //! Verifies a request, and turns a verified one into an event.
 
-use crate::budget::Hold;
+use crate::budget::Reservation;
 use crate::error::IngestError;
 use crate::event::{NewEvent, identity};
 use crate::head::{TapHandle, capture};
@@ -13,6 +13,7 @@ use hooks_core::ids;
 use hooks_filter::BodyFormat;
 use hooks_verify::{Dedupe, Rejection, Request, Verdict, Verified};
 use sha2::{Digest, Sha256};
+use std::borrow::Cow;
 use std::sync::Arc;
 use time::OffsetDateTime;
 use tokio::sync::OwnedSemaphorePermit;
@@ -21,6 +22,7 @@ use tokio::sync::OwnedSemaphorePermit;
 pub struct Checked {
     pub incoming: Incoming,
     pub verdict: Verdict,
+    pub at: OffsetDateTime,
     body_sha256: [u8; 32],
 }
 
@@ -33,7 +35,7 @@ pub fn check(source: &ReadySource, incoming: Incoming, now: OffsetDateTime) -> C
         Verdict::Ok(_) => Sha256::digest(&incoming.body).into(),
         _ => [0; 32],
     };
-    Checked { incoming, verdict, body_sha256 }
+    Checked { incoming, verdict, at: now, body_sha256 }
 }
 
 /// The type in a body that is compressed or not in UTF-8. Only for verified requests, because decompressing is
@@ -48,6 +50,19 @@ fn type_in_encoded_body(source: &ReadySource, incoming: &Incoming) -> Option<Str
         .then(|| source.verifier.event_type(&Request { body: &body, ..incoming.request() }))?
 }
 
+/// What makes a later request a duplicate of this one, and for how long.
+pub fn recognised_by<'a>(
+    source: &ReadySource,
+    from_scheme: Option<&'a Dedupe>,
+    incoming: &Incoming,
+) -> Option<(Cow<'a, Dedupe>, DedupeWindow)> {
+    let from_scheme = from_scheme.filter(|_| source.dedupe_window != DedupeWindow::Off);
+    from_scheme.map(|dedupe| (Cow::Borrowed(dedupe), source.dedupe_window)).or_else(|| {
+        let key = header(&incoming.headers, "idempotency-key").filter(|key| !key.is_empty())?;
+        Some((Cow::Owned(Dedupe::Key(key.to_vec())), source.key_window()))
+    })
+}
+
 pub fn rejected(source: &ReadySource, rejection: &Rejection) -> IngestError {
     let status = source.verifier.reject_status(rejection.reason);
     IngestError::Rejected {
@@ -59,21 +74,21 @@ pub fn rejected(source: &ReadySource, rejection: &Rejection) -> IngestError {
 }
 
 impl Ingest {
-    /// The blocking thread owns `hold` and `processor`. If the sender hangs up, both stay taken until the work is done.
+    /// The blocking thread owns `memory` and `processor`. If the sender hangs up, both stay taken until the work is done.
     pub async fn verify(
         &self,
         source: &Arc<ReadySource>,
         incoming: Incoming,
-        hold: Hold,
+        memory: Reservation,
         processor: Option<OwnedSemaphorePermit>,
-    ) -> Result<(Checked, Hold), IngestError> {
+    ) -> Result<(Checked, Reservation), IngestError> {
         let now = self.clock.now();
-        let Some(processor) = processor else { return Ok((check(source, incoming, now), hold)) };
+        let Some(processor) = processor else { return Ok((check(source, incoming, now), memory)) };
         let source = source.clone();
         let checking = move || {
             let checked = check(&source, incoming, now);
             drop(processor);
-            (checked, hold)
+            (checked, memory)
         };
         // An error means that the process is stopping or that the verifier panicked. Nothing is stored in either case.
         tokio::task::spawn_blocking(checking).await.map_err(|_| IngestError::Unavailable)
@@ -96,11 +111,8 @@ impl Ingest {
             tap.give_up();
         }
         let event_id = ids::event_id(self.clock.now());
-        let from_scheme = verified.dedupe.filter(|_| source.dedupe_window != DedupeWindow::Off);
-        let dedupe = from_scheme.map(|dedupe| (dedupe, source.dedupe_window)).or_else(|| {
-            let key = header(&incoming.headers, "idempotency-key").filter(|key| !key.is_empty())?;
-            Some((Dedupe::Key(key.to_vec()), source.key_window()))
-        });
+        let dedupe = recognised_by(source, verified.dedupe.as_ref(), &incoming);
+        let dedupe = dedupe.as_ref().map(|(dedupe, window)| (dedupe.as_ref(), *window));
         let (dedupe_key, window_seconds) =
             identity(dedupe, verified.duplicate_policy, &body_sha256, &event_id);
         NewEvent {

@@ -9,6 +9,7 @@ mod crashes;
 mod duplicates;
 mod fetch;
 mod handshakes;
+mod holding;
 mod lanes;
 mod limits;
 mod managed;

@@ -351,3 +351,27 @@ fn every_preset_compiles_without_a_secret() {
         }
     }
 }
+
+/// Ingest is cut off when the changes happen, so it learns of them together with the database's return.
+#[tokio::test]
+async fn held_webhooks_are_dropped_if_their_source_is_deleted_or_their_secret_withdrawn() {
+    let db = TestDb::create().await;
+    let (url, sources) = (db.url_for("ingest"), ["deleted", "withdrawn", "rotated"]);
+    for name in sources {
+        create_github(&db, name, json!({})).await;
+    }
+    let proxy = Proxy::to_database(&url).await;
+    let stage = start_on(db, &proxy.url(&url)).await;
+    stage.service.wait_ready(TIMEOUT).await;
+    proxy.refuse().await;
+    proxy.cut().await;
+    let responses = futures_util::future::join_all(sources.map(|source| send(&stage, source, OWN))).await;
+    responses.iter().for_each(|response| assert_retry_later(response, "not known to be stored"));
+    stage.db.execute("update sources set deleted_at = now() where name = 'deleted'", &[]).await;
+    set_secret(&stage.db, "withdrawn", NEXT, 0.0).await;
+    set_secret(&stage.db, "rotated", NEXT, 3600.0).await;
+    proxy.pass().await;
+    let report = crate::holding::report(&stage.db).await;
+    assert_eq!((&report["data"]["stored"], &report["data"]["dropped"]), (&json!(1), &json!(2)));
+    assert_eq!(futures_util::future::join_all(sources.map(|source| stage.count(source))).await, [0, 0, 1]);
+}

@@ -1,16 +1,21 @@
 //! If the database hangs, is down or is read-only, ingest responds with 503 in time and recovers without a restart.
 
-use crate::stage::{SOURCES, Stage, TIMEOUT, plain, post, sequence};
+use crate::stage::{SOURCES, Stage, TIMEOUT, hub, plain, post, sequence};
+use hooks_core::db::{ConnectionOptions, Target, connect};
+use hooks_core::service::{Addresses, Running as _};
+use hooks_ingest::dependencies::Dependencies;
+use hooks_testkit::config::ConfigFile;
 use hooks_testkit::db::TestDb;
 use hooks_testkit::gate::Gate;
 use hooks_testkit::http::{RawResponse, exchange, get};
 use hooks_testkit::pg::{Cluster, Options, StopMode};
 use hooks_testkit::proxy::{At, Proxy};
 use hooks_testkit::until;
+use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
 const DEADLINE: Duration = Duration::from_secs(2);
-/// Tolerance for a busy machine. Must be less than 5 s, when the service stops waiting for a lane that hangs.
+/// Tolerance for a busy machine.
 const SLACK: Duration = Duration::from_millis(4500);
 
 async fn stage_on(db: TestDb, url: &str) -> Stage {
@@ -47,17 +52,21 @@ async fn resend(stage: &Stage, id: &str) -> i64 {
     .await
 }
 
-async fn wait_not_ready(stage: &Stage, expected: &str) {
-    let admin = stage.service.admin().await;
-    until(TIMEOUT, &format!("/readyz to respond with 503 and {expected:?}"), async || {
+async fn wait_for_readyz(admin: SocketAddr, status: u16, expected: &str) {
+    until(TIMEOUT, &format!("/readyz to respond with {status} and {expected:?}"), async || {
         let response = get(admin, "/readyz", &[]).await;
-        if response.status == 503 && response.text().contains(expected) {
+        if response.status == status && response.text().contains(expected) {
             Ok(())
         } else {
             Err(response.text())
         }
     })
     .await;
+}
+
+/// Ingest stays ready, but says what is wrong.
+async fn wait_for_outage(stage: &Stage, expected: &str) {
+    wait_for_readyz(stage.service.admin().await, 200, expected).await;
     assert_eq!(get(stage.address, "/healthz", &[]).await.status, 200, "the process is still healthy");
 }
 
@@ -71,7 +80,7 @@ async fn frozen_database_causes_503_and_no_duplicates_after_recovery() {
     cluster.freeze();
     assert_unavailable(&stage, "during").await;
     assert_unavailable(&stage, "during, later").await;
-    wait_not_ready(&stage, "database: ").await;
+    wait_for_outage(&stage, "database: ").await;
     cluster.thaw();
     resend(&stage, "during").await;
     resend(&stage, "during, later").await;
@@ -86,7 +95,7 @@ async fn blackholed_connection_causes_503_and_is_replaced() {
     proxy.blackhole().await;
     assert_unavailable(&stage, "during").await;
     assert_unavailable(&stage, "during, later").await;
-    wait_not_ready(&stage, "database: ").await;
+    wait_for_outage(&stage, "database: ").await;
     // The old connections stay dead, as after a failover to another server.
     proxy.cut().await;
     proxy.pass().await;
@@ -131,7 +140,7 @@ async fn stopped_database_causes_503_until_it_is_back() {
     let stage = stage_on(db, &url).await;
     cluster.stop(StopMode::Fast).await;
     assert_unavailable(&stage, "during").await;
-    wait_not_ready(&stage, "database: ").await;
+    wait_for_outage(&stage, "database: ").await;
     cluster.start_again().await;
     assert_eq!(resend(&stage, "during").await, 1);
     stage.service.wait_ready(TIMEOUT).await;
@@ -153,7 +162,7 @@ async fn read_only_database_causes_503_without_a_connection_storm() {
         admin.execute("select pg_reload_conf()", &[]).await.expect("reload");
     };
     set("on").await;
-    wait_not_ready(&stage, "read-only").await;
+    wait_for_outage(&stage, "read-only").await;
     let connections = proxy.accepted();
     assert_unavailable(&stage, "during").await;
     assert_unavailable(&stage, "during, later").await;
@@ -161,7 +170,142 @@ async fn read_only_database_causes_503_without_a_connection_storm() {
     assert!(opened < 60, "{opened} connections in {:?}", DEADLINE * 2);
     admin.batch_execute("set default_transaction_read_only = off").await.expect("set");
     set("off").await;
-    resend(&stage, "during").await;
+    resend(&stage, "during, later").await;
     stage.service.wait_ready(TIMEOUT).await;
-    assert_eq!(stage.count("plain").await, 2);
+    assert_eq!(stage.count("plain").await, 3, "the held event came first");
+}
+
+/// Opening a connection takes far longer than the oldest waiting request has left.
+#[tokio::test]
+async fn ingest_recovers_under_steady_traffic_although_connecting_is_slow() {
+    let (stage, proxy) = behind_a_proxy().await;
+    proxy.refuse().await;
+    proxy.cut().await;
+    proxy.delay_by(Duration::from_millis(40));
+    let (responses, mut statuses) = tokio::sync::mpsc::unbounded_channel();
+    let (address, mut sent) = (stage.address, 0);
+    let sending = async {
+        loop {
+            let (request, responses) =
+                (post("hub", &hub(&sent.to_string(), b"{}"), b"{}"), responses.clone());
+            tokio::spawn(async move { responses.send(exchange(address, &request).await.status) });
+            sent += 1;
+            tokio::time::sleep(Duration::from_millis(100)).await;
+        }
+    };
+    let recovering = async {
+        for _ in 0..10 {
+            assert_eq!(statuses.recv().await, Some(503));
+        }
+        let before = proxy.accepted();
+        proxy.pass().await;
+        while statuses.recv().await != Some(200) {}
+        proxy.accepted() - before
+    };
+    let opened = tokio::select! {
+        opened = tokio::time::timeout(TIMEOUT, recovering) => opened.expect("an accepted event"),
+        () = sending => unreachable!(),
+    };
+    assert!(opened <= 13, "{opened} connections, more than max_connections");
+    until(TIMEOUT, "every webhook to be stored", async || stage.count("hub").await == sent).await;
+}
+
+#[tokio::test]
+async fn ingest_is_ready_for_the_first_part_of_an_outage_and_again_after_it() {
+    let db = TestDb::create().await;
+    let proxy = Proxy::to_database(&db.url_for("ingest")).await;
+    let file = ConfigFile::write(&format!("database_url: {}{SOURCES}", proxy.url(&db.url_for("ingest"))));
+    let config = hooks_core::config::load(&file.path(), hooks_core::config::Service::Ingest).expect("valid");
+    let dependencies =
+        Dependencies { ready_in_outage_for: Duration::from_secs(5), ..Dependencies::default() };
+    proxy.refuse().await;
+    let ingest = hooks_ingest::app::build(config, &Addresses::free(), dependencies).await.expect("started");
+    let admin = ingest.skeleton.admin_address;
+    wait_for_readyz(admin, 503, "store: the database is unreachable").await;
+    proxy.pass().await;
+    wait_for_readyz(admin, 200, "ready\n").await;
+    proxy.refuse().await;
+    proxy.cut().await;
+    wait_for_readyz(admin, 200, "ready during an outage").await;
+    wait_for_readyz(admin, 503, "store: the database is unreachable").await;
+    proxy.pass().await;
+    wait_for_readyz(admin, 200, "ready\n").await;
+    ingest.stop().await;
+}
+
+#[tokio::test]
+async fn rejected_login_and_wrong_schema_end_readiness_at_once() {
+    let (stage, proxy) = behind_a_proxy().await;
+    let (admin, name) = (stage.service.admin().await, stage.db.name());
+    stage.db.execute(&format!("revoke connect on database {name} from public, hooks_ingest"), &[]).await;
+    proxy.cut().await;
+    wait_for_readyz(admin, 503, "store: the database rejects the login").await;
+    stage.db.execute(&format!("grant connect on database {name} to hooks_ingest"), &[]).await;
+    wait_for_readyz(admin, 200, "ready\n").await;
+    stage.db.execute("insert into schema_versions (version, oldest_build) values (1000, 1000)", &[]).await;
+    wait_for_readyz(admin, 503, "start a newer build").await;
+}
+
+/// PostgreSQL reports a commit as a success if its wait for the standby is cancelled.
+#[tokio::test]
+async fn commit_without_its_standby_is_neither_acknowledged_nor_sent_again_and_again() {
+    let cluster = Cluster::start(Options::default()).await;
+    let db = TestDb::on(&cluster).await;
+    let url = db.url_for("ingest");
+    let stage = Stage::on(db, &url, SOURCES).await;
+    let set = async |value: &str| {
+        stage.db.execute(&format!("alter system set synchronous_standby_names = '{value}'"), &[]).await;
+        stage.db.execute("select pg_reload_conf()", &[]).await;
+    };
+    stage.store("before").await;
+    set("*").await;
+    // The heartbeat waits, then a trial does. So the setting is in effect.
+    wait_for_outage(&stage, "store: commits wait for a synchronous standby").await;
+    let waiting =
+        "from pg_stat_activity where application_name = 'hooks-ingest lane' and wait_event = 'SyncRep'";
+    let lanes = async || -> Vec<i32> {
+        stage
+            .db
+            .query(&format!("select pid {waiting} order by pid"), &[])
+            .await
+            .iter()
+            .map(|row| row.get(0))
+            .collect()
+    };
+    let cancel = async {
+        let both = async || Some(lanes().await).filter(|lanes| lanes.len() == 2);
+        let before = until(TIMEOUT, "the event's commit to wait", both).await;
+        stage.db.execute(&format!("select pg_cancel_backend(pid) {waiting}"), &[]).await;
+        let again = async || {
+            Some(lanes().await).filter(|now| !now.is_empty() && now.iter().all(|pid| !before.contains(pid)))
+        };
+        until(TIMEOUT, "the commit to wait again", again).await
+    };
+    let (response, repeated) = tokio::join!(send(&stage, "during"), cancel);
+    assert_eq!(response.status, 503);
+    let now = lanes().await;
+    assert!(repeated.iter().all(|pid| now.contains(pid)) && now.len() <= 2, "{repeated:?}, then {now:?}");
+    set("").await;
+    assert_eq!(resend(&stage, "during").await, 2);
+}
+
+#[tokio::test]
+async fn frozen_server_ends_a_short_statement_and_a_long_one_has_no_limit() {
+    let cluster = Cluster::start(Options::default()).await;
+    let target = |url: &str| Target::parse(&format!("{url}?connect_timeout=1").into()).expect("a URL");
+    let (frozen, healthy) =
+        (target(&cluster.url("postgres")), target(&Cluster::shared().await.url("postgres")));
+    let short = connect(&frozen, &ConnectionOptions::service("test")).await.expect("connected");
+    let long = connect(&healthy, &ConnectionOptions::unhurried("test")).await.expect("connected");
+    cluster.freeze();
+    let (given_up, slept) =
+        tokio::join!(short.batch_execute("select 1"), long.batch_execute("select pg_sleep(8)"));
+    assert!(given_up.is_err_and(|error| error.is_closed()) && short.is_broken());
+    slept.expect("no limit");
+    cluster.thaw();
+    let observer = cluster.superuser_client("postgres").await;
+    let open = "select from pg_stat_activity where application_name = 'test'";
+    until(TIMEOUT, "the session to end", async || observer.query(open, &[]).await.expect("rows").is_empty())
+        .await;
+    assert!(!cluster.log().contains("cancel"), "{}", cluster.log());
 }

@@ -30,7 +30,7 @@ async fn hanging_database_is_reported_and_the_mover_recovers() {
     .await;
     proxy.blackhole().await;
     publish(&app.client().await, "1").await;
-    wait_reported(&stage, "in time").await;
+    wait_reported(&stage, "no response within 5 s").await;
     let admin = stage.service.admin().await;
     until(TIMEOUT, "the age to rise", async || {
         let metrics = get(admin, "/metrics", &[]).await.text();

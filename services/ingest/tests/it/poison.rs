@@ -140,7 +140,8 @@ async fn rejected_value_fails_only_its_own_event() {
 
 #[tokio::test]
 async fn failed_statement_in_a_burst_yields_no_acknowledgement() {
-    let (stage, _proxy) = behind_a_proxy("1s").await;
+    // Held events would be stored between two failures.
+    let stage = Stage::with(&format!("ingest: {{commit_deadline: 1s, hold_for: off}}{SOURCES}")).await;
     let sabotage = [
         // Fails in append, with an error that is not the event's fault.
         (

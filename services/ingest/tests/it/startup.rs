@@ -166,7 +166,8 @@ async fn service_waits_for_a_database_that_is_down() {
     service.wait_log("not ready", TIMEOUT).await;
     cluster.start_again().await;
     service.wait_ready(TIMEOUT).await;
-    assert_eq!(exchange(address, &bytes).await.status, 202);
+    // It was held, so the retry is a duplicate.
+    until(TIMEOUT, "the retry to be accepted", async || exchange(address, &bytes).await.status == 200).await;
 }
 
 #[tokio::test]

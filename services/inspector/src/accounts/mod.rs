@@ -100,6 +100,9 @@ async fn by_token(state: &State, incoming: &Incoming, text: &str) -> Result<Call
         None => None,
         Some(id) => store::users::get(&db, id).await?,
     };
-    store::tokens::note_use(&db, row.id).await?;
+    // Reading must also work while the database accepts no writes.
+    if let Err(error) = store::tokens::note_use(&db, row.id).await {
+        log::debug!("cannot record the use of a token: {error}");
+    }
     Ok(Caller { user, browser: None, token: Some(row), rights: Some(rights) })
 }

@@ -49,8 +49,12 @@ pub async fn resume(
     // Only users keep their session alive, not their open pages.
     let renewed = if row.idle_seconds > PROLONG_EVERY_SECONDS && !incoming.is_background() {
         let ttl = state.config.inspector.session_ttl;
-        store::sessions::prolong(&db, id, ttl).await?;
-        Some(set_cookie(SESSION_COOKIE, cookie, ttl.as_secs(), incoming.secure_cookies(state)))
+        // The pages must also open while the database accepts no writes, because they say why.
+        let prolonged = store::sessions::prolong(&db, id, ttl).await;
+        let prolonged = prolonged.inspect_err(|error| log::debug!("cannot extend a session: {error}"));
+        prolonged
+            .is_ok()
+            .then(|| set_cookie(SESSION_COOKIE, cookie, ttl.as_secs(), incoming.secure_cookies(state)))
     } else {
         None
     };

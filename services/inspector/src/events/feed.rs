@@ -95,7 +95,7 @@ impl Live {
             *sent = None;
             return Ok(Vec::new());
         }
-        let db = pool.get_owned().await?;
+        let db = pool.get().await?;
         let heads = sources::heads(&db).await?;
         let Some(sent) = sent.as_mut() else {
             *sent = Some(heads.iter().map(|head| (head.source.clone(), head.sequence)).collect());

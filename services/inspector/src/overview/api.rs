@@ -9,6 +9,7 @@ use crate::sources::store::samples;
 use crate::ui::plot::Span;
 use hooks_api::Timestamp;
 use hooks_api::overview::{Overview, OverviewQuery, Period};
+use hooks_core::store_problems::store_problems;
 use time::OffsetDateTime;
 
 /// Reads the parts that the caller may see, and the span that their time series cover.
@@ -45,6 +46,7 @@ pub async fn read(context: &RequestContext, period: Period) -> Result<(Overview,
         failed: backlog.map(|backlog| backlog.failed),
         configurations_differ: hashes.len() > 1,
         processes,
+        store_problems: store_problems(&db).await?,
         ingest_rate,
         pending_series: pending,
         oldest_due_series: oldest,

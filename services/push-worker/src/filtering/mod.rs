@@ -133,7 +133,7 @@ impl Filtering {
 
     /// Applies filters to the next events. Returns true if some subscriptions have more.
     async fn round(&mut self) -> Result<bool, StoreError> {
-        let connection = self.context.pool.get_owned().await?;
+        let connection = self.context.pool.get().await?;
         self.is_used = self.is_used || store::has_filters(&connection).await?;
         if !self.is_used {
             return Ok(false);

@@ -170,7 +170,12 @@ async fn plan_for_an_empty_table_does_not_read_finished_deliveries() {
     let rig = Rig::new().await;
     rig.db.execute("vacuum analyze deliveries", &[]).await;
     let sql = "set enable_seqscan = off; set enable_bitmapscan = off; explain select * from hooks_relay.subscription_capacity";
-    let plan = rig.connection().await.simple_query(sql).await.expect("a plan");
+    let plan = rig
+        .connection()
+        .await
+        .with_client(async |client| client.simple_query(sql).await)
+        .await
+        .expect("a plan");
     let lines = plan.iter().filter_map(|message| match message {
         tokio_postgres::SimpleQueryMessage::Row(row) => row.get(0),
         _ => None,

@@ -6,12 +6,7 @@ use hooks_core::db::{Connection, ConnectionOptions, Target, connect, describe};
 use parking_lot::Mutex;
 use std::future::Future;
 use std::sync::Arc;
-use std::time::Duration;
 use tokio::sync::watch;
-use tokio::time::timeout;
-
-/// PostgreSQL cancels statements after five seconds. If one takes longer than this, the server is unreachable.
-const STATEMENT_TIMEOUT: Duration = Duration::from_secs(6);
 
 /// Cheap to clone. Only the head watcher opens the connection. All clones may use it concurrently: statements are
 /// pipelined.
@@ -64,12 +59,11 @@ impl Link {
         connection: &Arc<Connection>,
         work: impl Future<Output = Result<T, tokio_postgres::Error>>,
     ) -> Option<T> {
-        match timeout(STATEMENT_TIMEOUT, work).await {
-            Ok(Ok(value)) => return Some(value),
-            Ok(Err(error)) => {
+        match work.await {
+            Ok(value) => return Some(value),
+            Err(error) => {
                 self.warn_once(format!("reading the log failed, reconnecting: {}", describe(&error)))
             }
-            Err(_) => self.warn_once("the database does not respond, reconnecting".to_owned()),
         }
         self.discard(connection);
         None

@@ -21,14 +21,8 @@ pub use tokens::{Token, find_token, record_token_use, valid_tokens};
 use hooks_core::db::{Pool, PooledConnection, Sql, Standby, StoreError};
 use std::future::Future;
 use std::sync::Arc;
-use std::time::Duration;
 use tokio::runtime::Handle;
-use tokio::time::timeout;
 use tokio_util::task::AbortOnDropHandle;
-
-/// Limit for all statements of one call to [`Database::run`]. PostgreSQL cancels each statement after five seconds, so
-/// work that takes longer than this has lost its server.
-const WORK_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// Every statement. A test prepares them all on the migrated database.
 pub fn statements() -> Vec<Sql> {
@@ -71,7 +65,7 @@ impl Database {
     /// Runs statements on a connection of the pool.
     ///
     /// # Errors
-    /// No connection is free, the server is read-only, a statement fails, or [`WORK_TIMEOUT`] passes.
+    /// No connection is free, the server is read-only, or a statement fails.
     pub async fn run<T, F, Fut>(&self, work: F) -> Result<T, StoreError>
     where
         T: Send + 'static,
@@ -79,14 +73,7 @@ impl Database {
         Fut: Future<Output = Result<T, tokio_postgres::Error>> + Send,
     {
         let pool = self.pool.clone();
-        let task = self.spawn(async move {
-            let connection = pool.get_owned().await?;
-            if connection.is_broken() {
-                let message = "the server is read-only (a standby or a demoted primary)";
-                return Err(StoreError::Unusable(message.to_owned()));
-            }
-            run_on(connection, work).await
-        });
+        let task = self.spawn(async move { Ok(work(Arc::new(pool.writable().await?)).await?) });
         task.await.map_err(|_| StoreError::Unusable("the work was interrupted".to_owned()))?
     }
 
@@ -100,7 +87,7 @@ impl Database {
     {
         if let Some(standby) = self.standby.clone() {
             let work = work.clone();
-            let task = self.spawn(async move { Some(run_on(standby.connection().await?, work).await) });
+            let task = self.spawn(async move { Some(work(Arc::new(standby.connection().await?)).await) });
             match task.await {
                 Ok(Some(Ok(done))) => return Ok(done),
                 Ok(Some(Err(error))) => {
@@ -111,14 +98,4 @@ impl Database {
         }
         self.run(work).await
     }
-}
-
-async fn run_on<T, F, Fut>(connection: PooledConnection, work: F) -> Result<T, StoreError>
-where
-    F: FnOnce(Arc<PooledConnection>) -> Fut,
-    Fut: Future<Output = Result<T, tokio_postgres::Error>>,
-{
-    let connection = Arc::new(connection);
-    let done = timeout(WORK_TIMEOUT, work(Arc::clone(&connection))).await;
-    Ok(done.inspect_err(|_| connection.mark_broken())??)
 }

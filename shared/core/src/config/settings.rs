@@ -20,8 +20,10 @@ pub struct IngestSettings {
     pub max_connections: u32,
     /// The bytes of request bodies in memory, at least 1 MiB.
     pub byte_budget: u64,
-    /// How long to determine the outcome of an interrupted commit before responding with 503, at least 100 ms.
+    /// How long a request waits for the database before it gets 503, at least 100 ms.
     pub commit_deadline: Duration,
+    /// How long a webhook is held after its 503, at least 1 s. None if holding is off.
+    pub hold_for: Option<Duration>,
 }
 
 impl IngestSettings {
@@ -32,6 +34,7 @@ impl IngestSettings {
             max_connections: max_connections(&table, 4, lanes + 9),
             byte_budget: table.size("byte_budget").unwrap_or(256 << 20),
             commit_deadline: table.duration("commit_deadline").unwrap_or(Duration::from_secs(10)),
+            hold_for: table.parsed("hold_for", hold_for).unwrap_or(Some(Duration::from_secs(3600))),
         };
         if settings.byte_budget < 1 << 20 {
             table.reject("byte_budget", "must be at least 1MiB, the default size limit of one event");
@@ -41,6 +44,18 @@ impl IngestSettings {
         }
         table.finish();
         settings
+    }
+}
+
+fn hold_for(text: &str) -> Result<Option<Duration>, FieldError> {
+    if text == "off" {
+        return Ok(None);
+    }
+    match super::parse_duration(text)? {
+        time if time < Duration::from_secs(1) => {
+            Err(format!("`{text}` is too short: use at least 1s, or `off`").into())
+        }
+        time => Ok(Some(time)),
     }
 }
 

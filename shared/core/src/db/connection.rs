@@ -1,103 +1,90 @@
-//! A database connection with its prepared statements.
+//! A database connection with its prepared statements. Every request passes its [`Watchdog`], so none waits for ever for a
+//! server that is frozen.
 
+use super::FromRow;
+use super::silence::Watchdog;
 use super::sql::{DaySql, Sql};
-use super::url::Target;
-use super::{ConnectError, FromRow};
-use crate::ExposeSecret as _;
 use crate::day::Day;
 use parking_lot::Mutex;
 use std::borrow::Cow;
 use std::collections::HashMap;
-use std::ops::Deref;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use tokio_postgres::types::ToSql;
-use tokio_postgres::{Client, Error, Row, Statement};
-
-/// The time limits and settings of a connection.
-#[derive(Debug, Clone, Copy)]
-pub struct ConnectionOptions {
-    pub application_name: &'static str,
-    pub connect_timeout: Duration,
-    pub statement_timeout: Duration,
-    pub lock_timeout: Duration,
-    pub idle_in_transaction_timeout: Duration,
-    /// If false, the server plans with the actual values, so that it locks only the partitions that it needs. If true,
-    /// it plans only once, and always uses indexes, because it knows neither the values nor the tables' later sizes. This
-    /// suits statements with large values.
-    pub generic_plans: bool,
-}
-
-impl ConnectionOptions {
-    /// Options for the short statements of a service.
-    pub const fn service(application_name: &'static str) -> Self {
-        Self {
-            application_name,
-            connect_timeout: Duration::from_secs(5),
-            statement_timeout: Duration::from_secs(5),
-            lock_timeout: Duration::from_secs(2),
-            idle_in_transaction_timeout: Duration::from_secs(10),
-            generic_plans: false,
-        }
-    }
-
-    /// Options without limits, for migrations, maintenance and reports.
-    pub const fn unhurried(application_name: &'static str) -> Self {
-        Self {
-            statement_timeout: Duration::ZERO,
-            lock_timeout: Duration::ZERO,
-            idle_in_transaction_timeout: Duration::ZERO,
-            ..Self::service(application_name)
-        }
-    }
-
-    /// The server also sends keepalives. Otherwise, if a client disappears during a pipelined transaction, the server
-    /// keeps its locks for two hours, the default of TCP.
-    ///
-    /// Statements name their schema. The fixed `search_path` keeps the owner of a database from replacing PostgreSQL's
-    /// functions with its own.
-    ///
-    /// Just-in-time compilation is off. It once took 4 s for a statement that runs for 10 ms.
-    ///
-    /// Commits wait until they are flushed, whatever the server's default is: a provider that gets a 2xx sends nothing
-    /// again. Stricter levels stay.
-    fn settings(&self) -> String {
-        format!(
-            "set search_path = pg_catalog, pg_temp; \
-             set statement_timeout = {}; set lock_timeout = {}; set idle_in_transaction_session_timeout = {}; \
-             set tcp_keepalives_idle = 15; set tcp_keepalives_interval = 5; set tcp_keepalives_count = 3; \
-             set jit = off; set plan_cache_mode = {}; set timezone = 'UTC'; \
-             select set_config('synchronous_commit', 'on', false) where current_setting('synchronous_commit') = 'off'",
-            self.statement_timeout.as_millis(),
-            self.lock_timeout.as_millis(),
-            self.idle_in_transaction_timeout.as_millis(),
-            match self.generic_plans {
-                true => {
-                    "force_generic_plan; set enable_seqscan = off; set enable_bitmapscan = off; \
-                     set enable_hashjoin = off; set enable_mergejoin = off"
-                }
-                false => "force_custom_plan",
-            },
-        )
-    }
-}
+use tokio_postgres::{Client, Error, Row, Statement, ToStatement};
 
 /// A connection that caches its prepared statements.
 pub struct Connection {
-    client: Client,
+    pub(super) client: Client,
+    pub(super) watchdog: Watchdog,
     statements: Mutex<HashMap<Cow<'static, str>, Statement>>,
     broken: AtomicBool,
+    is_read_only: bool,
 }
 
 impl std::fmt::Debug for Connection {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Session").field("closed", &self.client.is_closed()).finish_non_exhaustive()
+        f.debug_struct("Connection").field("closed", &self.client.is_closed()).finish_non_exhaustive()
+    }
+}
+
+/// More time for the requests of a connection, until this is dropped.
+#[derive(Debug)]
+#[must_use]
+pub struct ExtraTime<'a>(&'a Watchdog);
+
+impl Drop for ExtraTime<'_> {
+    fn drop(&mut self) {
+        *self.0.extra.lock() = Duration::ZERO;
+    }
+}
+
+/// These work like the methods of [`Client`] with the same names, and have the same errors.
+impl Connection {
+    pub async fn prepare(&self, sql: &str) -> Result<Statement, Error> {
+        self.watchdog.watch(self.client.prepare(sql)).await
+    }
+
+    pub async fn batch_execute(&self, sql: &str) -> Result<(), Error> {
+        self.watchdog.watch(self.client.batch_execute(sql)).await
+    }
+
+    pub async fn execute(
+        &self,
+        sql: &(impl ToStatement + ?Sized),
+        params: &[&(dyn ToSql + Sync)],
+    ) -> Result<u64, Error> {
+        self.watchdog.watch(self.client.execute(sql, params)).await
+    }
+
+    pub async fn query(
+        &self,
+        sql: &(impl ToStatement + ?Sized),
+        params: &[&(dyn ToSql + Sync)],
+    ) -> Result<Vec<Row>, Error> {
+        self.watchdog.watch(self.client.query(sql, params)).await
+    }
+
+    pub async fn query_one(
+        &self,
+        sql: &(impl ToStatement + ?Sized),
+        params: &[&(dyn ToSql + Sync)],
+    ) -> Result<Row, Error> {
+        self.watchdog.watch(self.client.query_one(sql, params)).await
+    }
+
+    pub async fn query_opt(
+        &self,
+        sql: &(impl ToStatement + ?Sized),
+        params: &[&(dyn ToSql + Sync)],
+    ) -> Result<Option<Row>, Error> {
+        self.watchdog.watch(self.client.query_opt(sql, params)).await
     }
 }
 
 impl Connection {
-    pub(super) fn new(client: Client) -> Self {
-        Self { client, statements: Mutex::default(), broken: AtomicBool::new(false) }
+    pub(super) fn new(client: Client, watchdog: Watchdog, is_read_only: bool) -> Self {
+        Self { client, watchdog, statements: Mutex::default(), broken: AtomicBool::new(false), is_read_only }
     }
 
     /// Returns the prepared statement. Prepares it on first use.
@@ -108,7 +95,7 @@ impl Connection {
         if let Some(statement) = self.lock().get(sql.text) {
             return Ok(statement.clone());
         }
-        let statement = self.client.prepare(sql.text).await?;
+        let statement = self.prepare(sql.text).await?;
         self.lock().insert(sql.text.into(), statement.clone());
         Ok(statement)
     }
@@ -123,13 +110,13 @@ impl Connection {
         if let Some(statement) = self.lock().get(sql.cache_key(&partition).as_str()) {
             return Ok(statement.clone());
         }
-        let exists = self.client.query_one("select to_regclass($1) is not null", &[&partition]).await?;
+        let exists = self.query_one("select to_regclass($1) is not null", &[&partition]).await?;
         let table = if exists.get(0) { &partition } else { "hooks_relay.events" };
         let key = sql.cache_key(table);
         if let Some(statement) = self.lock().get(key.as_str()) {
             return Ok(statement.clone());
         }
-        let statement = self.client.prepare(&(sql.text)(table)).await?;
+        let statement = self.prepare(&(sql.text)(table)).await?;
         self.lock().insert(key.into(), statement.clone());
         Ok(statement)
     }
@@ -139,7 +126,7 @@ impl Connection {
     pub async fn replan_after(&self, took: Duration) {
         if took > Duration::from_millis(100) {
             // If the connection is lost, the next statement says so.
-            let _ = self.client.batch_execute("discard plans").await;
+            let _ = self.batch_execute("discard plans").await;
         }
     }
 
@@ -149,7 +136,7 @@ impl Connection {
     /// If the database rejects the statement or the connection is lost. [`failure_kind`](super::failure_kind) tells which.
     pub async fn rows(&self, sql: Sql, params: &[&(dyn ToSql + Sync)]) -> Result<Vec<Row>, Error> {
         let statement = self.statement(sql).await?;
-        self.client.query(&statement, params).await
+        self.query(&statement, params).await
     }
 
     /// Runs a statement that returns at most one row.
@@ -158,7 +145,7 @@ impl Connection {
     /// As [`Self::rows`], and if there are several rows.
     pub async fn row(&self, sql: Sql, params: &[&(dyn ToSql + Sync)]) -> Result<Option<Row>, Error> {
         let statement = self.statement(sql).await?;
-        self.client.query_opt(&statement, params).await
+        self.query_opt(&statement, params).await
     }
 
     /// Runs a statement and reads its rows into a struct.
@@ -187,7 +174,7 @@ impl Connection {
     /// As [`Self::find`], and if there is no row.
     pub async fn one<T: FromRow>(&self, sql: Sql, params: &[&(dyn ToSql + Sync)]) -> Result<T, Error> {
         let statement = self.statement(sql).await?;
-        T::try_from_row(&self.client.query_one(&statement, params).await?)
+        T::try_from_row(&self.query_one(&statement, params).await?)
     }
 
     /// Runs a statement and returns the number of changed rows.
@@ -196,7 +183,7 @@ impl Connection {
     /// If the database rejects the statement or the connection is lost. [`failure_kind`](super::failure_kind) tells which.
     pub async fn run(&self, sql: Sql, params: &[&(dyn ToSql + Sync)]) -> Result<u64, Error> {
         let statement = self.statement(sql).await?;
-        self.client.execute(&statement, params).await
+        self.execute(&statement, params).await
     }
 
     /// Prevents further use of the connection, for example because the server became read-only.
@@ -205,70 +192,37 @@ impl Connection {
     }
 
     pub fn is_broken(&self) -> bool {
-        self.broken.load(Ordering::Relaxed) || self.client.is_closed()
+        self.broken.load(Ordering::Relaxed) || self.client.is_closed() || self.was_given_up()
     }
 
-    pub fn client_mut(&mut self) -> &mut Client {
-        &mut self.client
+    /// Whether the connection was closed because the server did not respond.
+    pub fn was_given_up(&self) -> bool {
+        self.watchdog.has_given_up()
+    }
+
+    /// Whether an idle connection is worth using again. After another one was given up, a new connection costs less than
+    /// finding out that this one is dead too.
+    pub(super) fn is_reusable(&self) -> bool {
+        !self.is_broken() && !self.watchdog.is_suspect()
+    }
+
+    /// Whether the server was read-only when the connection was opened.
+    pub fn is_read_only(&self) -> bool {
+        self.is_read_only
+    }
+
+    /// For statements that raise `statement_timeout`, or whose parameters take long to send.
+    pub fn allow_extra(&self, time: Duration) -> ExtraTime<'_> {
+        *self.watchdog.extra.lock() = time;
+        ExtraTime(&self.watchdog)
+    }
+
+    /// Runs `work` with the client library's own type, for other libraries. It counts as one request.
+    pub async fn with_client<T>(&mut self, work: impl AsyncFnOnce(&mut Client) -> T) -> T {
+        self.watchdog.watch(work(&mut self.client)).await
     }
 
     fn lock(&self) -> parking_lot::MutexGuard<'_, HashMap<Cow<'static, str>, Statement>> {
         self.statements.lock()
     }
-}
-
-impl Deref for Connection {
-    type Target = Client;
-    fn deref(&self) -> &Client {
-        &self.client
-    }
-}
-
-/// The settings for connecting.
-pub fn configured(target: &Target, options: &ConnectionOptions) -> tokio_postgres::Config {
-    let mut config = target.config.clone();
-    if let Some(password) = target.password() {
-        config.password(password.expose_secret());
-    }
-    config
-        .application_name(options.application_name)
-        .connect_timeout(options.connect_timeout)
-        .keepalives(true)
-        .keepalives_idle(Duration::from_secs(15))
-        .keepalives_interval(Duration::from_secs(5))
-        .keepalives_retries(3)
-        .tcp_user_timeout(Duration::from_secs(15));
-    config
-}
-
-pub(super) async fn prepare_connection(
-    client: Client,
-    options: &ConnectionOptions,
-) -> Result<Connection, Error> {
-    client.batch_execute(&options.settings()).await?;
-    Ok(Connection::new(client))
-}
-
-/// Limits the time for connecting. The limit of the library only covers opening the socket, so a server or proxy that
-/// accepts and never responds would block forever. The factor leaves time to try several hosts.
-pub(super) async fn with_connect_limit<T>(
-    options: &ConnectionOptions,
-    opening: impl Future<Output = Result<T, Error>>,
-) -> Result<T, ConnectError> {
-    Ok(tokio::time::timeout(options.connect_timeout * 4, opening).await??)
-}
-
-/// Opens a connection outside of a pool. A background task drives the connection until the connection is dropped.
-///
-/// # Errors
-/// If the server cannot be reached, rejects the connection, or takes four times `connect_timeout`.
-pub async fn connect(target: &Target, options: &ConnectionOptions) -> Result<Connection, ConnectError> {
-    let config = configured(target, options);
-    let (client, connection) = with_connect_limit(options, config.connect(target.tls.clone())).await?;
-    tokio::spawn(async move {
-        if let Err(error) = connection.await {
-            log::debug!("a database connection ended: {error}");
-        }
-    });
-    Ok(prepare_connection(client, options).await?)
 }

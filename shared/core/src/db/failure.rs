@@ -1,14 +1,22 @@
 //! Classifies database errors by what the caller can do about them.
 
-use super::{PoolError, describe};
+use super::describe;
+use std::fmt;
+use std::sync::Arc;
+use std::time::Duration;
 use tokio_postgres::Error;
 use tokio_postgres::error::SqlState;
 
 /// Why work in the database was not done.
 #[derive(Debug, thiserror::Error)]
 pub enum StoreError {
-    #[error("no database connection: {}", pool_reason(.0))]
-    Pool(#[from] PoolError),
+    #[error("cannot connect: {0}")]
+    Connect(#[from] ConnectError),
+    /// All connections of a pool are in use, or one is still being opened.
+    #[error("no database connection was free in time; the server is slow, or max_connections is too low")]
+    Busy,
+    #[error("the server is read-only (a standby or a demoted primary)")]
+    ReadOnly,
     #[error("{}", describe(.0))]
     Query(#[from] Error),
     #[error("the database did not respond in time")]
@@ -18,38 +26,62 @@ pub enum StoreError {
     Unusable(String),
 }
 
-/// Why a connection could not be opened or checked.
+/// Why one host gave no connection.
 #[derive(Debug, thiserror::Error)]
-pub enum ConnectError {
+pub enum HostError {
+    #[error("cannot resolve the name: {0}")]
+    Unresolved(std::io::Error),
+    #[error("no response within {} s; check that the server is running and that the URL is right", .0.as_secs())]
+    Silent(Duration),
     #[error("{}", describe(.0))]
-    Database(#[from] Error),
-    #[error("timeout waiting for server")]
-    TimedOut(#[from] tokio::time::error::Elapsed),
+    Rejected(Error),
+    #[error("the server is read-only (a standby or a demoted primary)")]
+    ReadOnly,
+    #[error("the server is not a standby")]
+    NotStandby,
 }
+
+/// Why no host gave a connection: each host with its reason. Cheap to clone.
+#[derive(Debug, Clone, thiserror::Error)]
+pub struct ConnectError(Arc<[(String, HostError)]>);
 
 impl ConnectError {
-    /// The SQLSTATE, if the server rejected the connection.
-    pub fn code(&self) -> Option<&SqlState> {
-        match self {
-            Self::Database(error) => error.code(),
-            Self::TimedOut(_) => None,
-        }
+    pub(super) fn new(mut failures: Vec<(String, HostError)>) -> Self {
+        // The order of the attempts changes. The message does not, so that it is logged once.
+        failures.sort_by(|a, b| a.0.cmp(&b.0));
+        Self(failures.into())
+    }
+
+    /// The SQLSTATEs with which servers rejected the connection.
+    pub fn codes(&self) -> impl Iterator<Item = &SqlState> {
+        self.0.iter().filter_map(|(_, failure)| match failure {
+            HostError::Rejected(error) => error.code(),
+            _ => None,
+        })
+    }
+
+    /// Whether a server has rejected the role, its password or the database. Waiting does not help then.
+    pub fn is_login_rejected(&self) -> bool {
+        let others = [SqlState::INVALID_CATALOG_NAME, SqlState::INSUFFICIENT_PRIVILEGE];
+        self.codes().any(|code| code.code().starts_with("28") || others.contains(code))
+    }
+
+    /// Whether every host responds, but none accepts writes.
+    pub fn is_read_only(&self) -> bool {
+        self.0.iter().all(|(_, failure)| matches!(failure, HostError::ReadOnly))
     }
 }
 
-impl From<ConnectError> for StoreError {
-    fn from(error: ConnectError) -> Self {
-        match error {
-            ConnectError::Database(error) => Self::Query(error),
-            ConnectError::TimedOut(elapsed) => Self::Silent(elapsed),
-        }
-    }
-}
-
-fn pool_reason(error: &PoolError) -> String {
-    match error {
-        PoolError::User(error) => error.to_string(),
-        PoolError::TimedOut => "timed out waiting for a free one".to_owned(),
+impl fmt::Display for ConnectError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let is_one_host = self.0.iter().all(|(host, _)| *host == self.0[0].0);
+        let line = |(host, failure): &(String, HostError)| match is_one_host {
+            true => failure.to_string(),
+            false => format!("{host}: {failure}"),
+        };
+        let mut lines: Vec<String> = self.0.iter().map(line).collect();
+        lines.dedup();
+        f.write_str(&lines.join("; "))
     }
 }
 
@@ -57,7 +89,22 @@ impl StoreError {
     pub fn failure(&self) -> Failure {
         match self {
             StoreError::Query(error) => failure_kind(error),
+            StoreError::ReadOnly => Failure::ReadOnly,
             _ => Failure::Lost,
+        }
+    }
+
+    /// Replaces the error with an explanation. An outage explains itself, and stays as it is.
+    pub fn unless_outage(self, explain: impl FnOnce(&Self) -> String) -> Self {
+        if self.is_outage() { self } else { Self::Unusable(explain(&self)) }
+    }
+
+    /// Whether this can end without a change to the relay's settings, rights or schema, as it does in a failover.
+    pub fn is_outage(&self) -> bool {
+        match self {
+            StoreError::Connect(error) => !error.is_login_rejected(),
+            StoreError::Unusable(_) => false,
+            _ => !matches!(self.failure(), Failure::BadValue | Failure::Other),
         }
     }
 }
@@ -127,8 +174,5 @@ fn is_io(error: &Error) -> bool {
         }
         source = inner.source();
     }
-    // Some errors while connecting have neither a SQLSTATE nor an I/O error as their cause: authentication, TLS,
-    // configuration, and timeouts.
-    let text = error.to_string();
-    ["connect", "TLS", "timeout waiting for server"].iter().any(|sign| text.contains(sign))
+    false
 }

@@ -1,17 +1,11 @@
 //! The LISTEN connection of a process. Notifications are only hints to read the tables: a lost one delays events, but
 //! does not lose them (migrations/README.md, "Channel").
 
-use super::connection::{ConnectionOptions, configured, with_connect_limit};
-use super::url::Target;
-use super::{CHANNEL, StoreError};
-use futures_util::future::poll_fn;
+use super::{ConnectionOptions, StoreError, Target, connect_and_listen};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use tokio::sync::mpsc;
-use tokio::time::timeout;
-use tokio_postgres::AsyncMessage;
-use tokio_util::task::AbortOnDropHandle;
 
 /// The content of a notification.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -67,7 +61,6 @@ impl ListenState {
 }
 
 const CHECK_EVERY: Duration = Duration::from_secs(10);
-const CHECK_LIMIT: Duration = Duration::from_secs(5);
 
 /// Listens until the receiver is dropped, and reconnects after every failure. If the receiver is too slow, a single
 /// [`Hint::Everything`] replaces the hints that do not fit into the queue.
@@ -101,28 +94,8 @@ async fn run(
     pause: &mut crate::backoff::Reconnect,
 ) -> Result<(), StoreError> {
     let options = ConnectionOptions::service(application_name);
-    let config = configured(target, &options);
-    let (client, mut connection) = with_connect_limit(&options, config.connect(target.tls.clone())).await?;
-    let (messages, mut incoming) = mpsc::unbounded_channel();
-    let driver = tokio::spawn(async move {
-        // This queue has no limit, but the loop below empties it into one that has.
-        while let Some(message) = poll_fn(|cx| connection.poll_message(cx)).await {
-            match message {
-                Ok(AsyncMessage::Notification(note)) => {
-                    if messages.send(note.payload().to_owned()).is_err() {
-                        return;
-                    }
-                }
-                Ok(_) => {}
-                Err(error) => {
-                    log::debug!("the LISTEN connection ended: {error}");
-                    return;
-                }
-            }
-        }
-    });
-    let _stop = AbortOnDropHandle::new(driver);
-    timeout(CHECK_LIMIT, client.batch_execute(&format!("listen {CHANNEL}"))).await??;
+    // The loop below empties this queue into one that has a limit.
+    let (connection, mut incoming) = connect_and_listen(target, &options).await?;
     state.0.store(true, Ordering::Relaxed);
     pause.reset();
     // Notifications from before LISTEN are lost. Reading everything finds their events.
@@ -140,9 +113,7 @@ async fn run(
                 Some(payload) => next = Hint::parse(&payload),
                 None => return Err(StoreError::Unusable("the server closed the connection".to_owned())),
             },
-            _ = check.tick() => {
-                timeout(CHECK_LIMIT, client.simple_query("select 1")).await??;
-            }
+            _ = check.tick() => connection.batch_execute("select 1").await?,
         }
     }
 }

@@ -1,11 +1,16 @@
 //! Access to PostgreSQL: connection strings, connections, the pool, LISTEN and NOTIFY, errors, and the schema version.
 
+mod connect;
 mod connection;
 mod failure;
+mod hosts;
 mod listen;
 mod notify;
+mod options;
+mod parameters;
 mod pool;
 mod schema;
+mod silence;
 mod sql;
 mod standby;
 mod tls;
@@ -13,11 +18,13 @@ mod transaction;
 mod url;
 mod watch;
 
-pub use connection::{Connection, ConnectionOptions, configured, connect};
-pub use failure::{ConnectError, Failure, StoreError, failure_kind};
+pub use connect::{connect, connect_and_listen};
+pub use connection::Connection;
+pub use failure::{ConnectError, Failure, HostError, StoreError, failure_kind};
 pub use listen::{Hint, ListenState, listen};
 pub use notify::{notify, notify_once};
-pub use pool::{IDLE_LIMIT, Pool, PoolError, PooledConnection, pool};
+pub use options::ConnectionOptions;
+pub use pool::{IDLE_LIMIT, Pool, PooledConnection, pool};
 pub use postgres_from_row::FromRow;
 pub use schema::{PROTOCOL_VERSION, SCHEMA_VERSION, SchemaState, check_schema};
 pub use sql::{DaySql, Sql};

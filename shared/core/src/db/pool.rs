@@ -1,15 +1,15 @@
 //! A pool of connections. It does not reuse a connection whose server became read-only, or was promoted if the pool is one of
 //! standbys.
 
-use super::ConnectError;
-use super::connection::{Connection, ConnectionOptions, configured, prepare_connection, with_connect_limit};
-use super::url::Target;
-use bb8_postgres::PostgresConnectionManager;
+use super::connect::is_read_only;
+use super::url::Role;
+use super::{ConnectError, Connection, ConnectionOptions, StoreError, Target, connect};
+use parking_lot::Mutex;
+use std::sync::Arc;
 use std::time::Duration;
+use tokio::time::timeout;
 
-pub type Pool = bb8::Pool<Manager>;
-pub type PoolError = bb8::RunError<ConnectError>;
-/// A connection from `Pool::get_owned`. It does not borrow the pool.
+/// A connection from a [`Pool`]. Dropping it returns it.
 pub type PooledConnection = bb8::PooledConnection<'static, Manager>;
 
 /// Connections that are not needed for this long are closed.
@@ -17,37 +17,79 @@ pub const IDLE_LIMIT: Duration = Duration::from_secs(30);
 /// The time limit for checking a connection.
 const CHECK_LIMIT: Duration = Duration::from_secs(2);
 
+/// Connections are opened in the background, so a caller that stops waiting does not interrupt that. Cheap to clone.
+#[derive(Debug, Clone)]
+pub struct Pool {
+    connections: bb8::Pool<Manager>,
+    /// The error of the newest attempt to connect.
+    failure: Arc<Mutex<Option<ConnectError>>>,
+}
+
+impl Pool {
+    /// Takes a connection whose server has just responded. It may be [read-only](Connection::is_read_only).
+    ///
+    /// # Errors
+    /// If there is none in time. The error says why.
+    pub async fn get(&self) -> Result<PooledConnection, StoreError> {
+        self.connections.get_owned().await.map_err(|_| match &*self.failure.lock() {
+            Some(error) => StoreError::Connect(error.clone()),
+            None => StoreError::Busy,
+        })
+    }
+
+    /// Like [`Self::get`].
+    ///
+    /// # Errors
+    /// Also if the server is read-only.
+    pub async fn writable(&self) -> Result<PooledConnection, StoreError> {
+        Some(self.get().await?).filter(|connection| !connection.is_read_only()).ok_or(StoreError::ReadOnly)
+    }
+}
+
 /// Opens and checks the pool's connections.
 #[derive(Debug)]
 pub struct Manager {
     target: Target,
     options: ConnectionOptions,
+    failure: Arc<Mutex<Option<ConnectError>>>,
+}
+
+/// A check that has not ended. If its caller stops waiting, the connection must not return to the pool: callers that wait
+/// less than [`CHECK_LIMIT`] would check the same dead connection for ever.
+struct Unchecked<'a>(&'a Connection);
+
+impl Drop for Unchecked<'_> {
+    fn drop(&mut self) {
+        self.0.mark_broken();
+    }
 }
 
 impl bb8::ManageConnection for Manager {
     type Connection = Connection;
-    type Error = ConnectError;
+    /// The pool drops errors, so [`Manager::connect`] keeps its own.
+    type Error = ();
 
-    async fn connect(&self) -> Result<Connection, Self::Error> {
-        // Read the password file for every connection, because the password may have changed.
-        let inner =
-            PostgresConnectionManager::new(configured(&self.target, &self.options), self.target.tls.clone());
-        let opening = async {
-            let client = inner.connect().await?;
-            prepare_connection(client, &self.options).await
-        };
-        with_connect_limit(&self.options, opening).await
+    async fn connect(&self) -> Result<Connection, ()> {
+        let opened = connect(&self.target, &self.options).await;
+        *self.failure.lock() = opened.as_ref().err().cloned();
+        opened.map_err(drop)
     }
 
     /// Checks in one round trip that the server responds and is still the primary, or still a standby.
-    async fn is_valid(&self, connection: &mut Connection) -> Result<(), Self::Error> {
-        let asked = connection.simple_query("show transaction_read_only");
-        let rows = tokio::time::timeout(CHECK_LIMIT, asked).await??;
-        let read_only = rows.iter().any(|message| match message {
-            tokio_postgres::SimpleQueryMessage::Row(row) => row.get(0) == Some("on"),
-            _ => false,
-        });
-        if read_only != self.target.is_read_only() {
+    async fn is_valid(&self, connection: &mut Connection) -> Result<(), ()> {
+        if !connection.is_reusable() {
+            return Err(());
+        }
+        let unchecked = Unchecked(connection);
+        let checked = timeout(CHECK_LIMIT, is_read_only(&connection.client, "")).await;
+        std::mem::forget(unchecked);
+        let is_read_only = checked.map_err(|_| connection.watchdog.give_up())?.map_err(drop)?;
+        // Another host may have taken over the role.
+        if is_read_only != connection.is_read_only() {
+            return Err(());
+        }
+        // The caller may still read. The next one gets a new connection, in case the name leads elsewhere by then.
+        if is_read_only && self.target.role != Role::Standby {
             connection.mark_broken();
         }
         Ok(())
@@ -60,12 +102,14 @@ impl bb8::ManageConnection for Manager {
 
 /// Creates a pool of at most `size` connections. Callers wait for a connection up to `wait`. Opens no connection yet.
 pub fn pool(target: &Target, options: ConnectionOptions, size: u32, wait: Duration) -> Pool {
-    bb8::Pool::builder()
+    let failure = Arc::default();
+    let connections = bb8::Pool::builder()
         .max_size(size)
         .connection_timeout(wait)
         .idle_timeout(IDLE_LIMIT)
         .reaper_rate(IDLE_LIMIT / 3)
         // Otherwise periodic checks would use every session in turn, and none would be idle for long.
         .queue_strategy(bb8::QueueStrategy::Lifo)
-        .build_unchecked(Manager { target: target.clone(), options })
+        .build_unchecked(Manager { target: target.clone(), options, failure: Arc::clone(&failure) });
+    Pool { connections, failure }
 }

@@ -2,7 +2,6 @@
 //! began, so callers do not need to know which server responds. Where the standby cannot promise that, they use the
 //! primary.
 
-use super::watch::unreachable;
 use super::{ConnectionOptions, FromRow, Pool, PooledConnection, StoreError, Target, pool};
 use crate::admin::{Metrics, Readiness};
 use prometheus_client::metrics::gauge::Gauge;
@@ -19,7 +18,8 @@ const MAX_LAG: Duration = Duration::from_millis(500);
 const LOOK_EVERY: Duration = Duration::from_millis(5);
 /// How long a read waits for a connection on the standby.
 const SESSION_WAIT: Duration = Duration::from_millis(500);
-/// The time limit for choosing a server. Without it, a standby that does not respond would block reads.
+/// How long a read waits for the choice of a server. The check in the background has no such limit, so that it can find
+/// another host.
 const CHOICE_LIMIT: Duration = Duration::from_secs(2);
 
 crate::statements! {
@@ -92,7 +92,8 @@ impl Standby {
         if self.in_use.get() == 0 {
             return None;
         }
-        let connection = self.choose().await;
+        let connection =
+            timeout(CHOICE_LIMIT, self.caught_up()).await.unwrap_or_else(|late| Err(late.into()));
         if let Err(error) = &connection {
             log::debug!("reading from the primary instead of the standby: {error}");
             self.in_use.set(0);
@@ -104,7 +105,7 @@ impl Standby {
     async fn watch(self, readiness: Readiness, shutdown: CancellationToken) {
         let mut reported = None;
         loop {
-            let problem = self.choose().await.err().map(|error| error.to_string());
+            let problem = self.caught_up().await.err().map(|error| error.to_string());
             self.in_use.set(problem.is_none().into());
             match &problem {
                 Some(problem) if reported.as_ref() != Some(problem) => {
@@ -124,16 +125,9 @@ impl Standby {
         }
     }
 
-    async fn choose(&self) -> Result<PooledConnection, StoreError> {
-        timeout(CHOICE_LIMIT, self.caught_up()).await?
-    }
-
     async fn caught_up(&self) -> Result<PooledConnection, StoreError> {
         let written: Written = self.primary.get().await?.one(WRITTEN, &[]).await?;
-        let connection = match self.pool.get_owned().await {
-            Ok(connection) => connection,
-            Err(error) => return Err(StoreError::Unusable(unreachable(&self.pool, &error).await)),
-        };
+        let connection = self.pool.get().await?;
         let deadline = Instant::now() + MAX_LAG;
         loop {
             let Written { position, timeline, cluster, database } = &written;

@@ -95,12 +95,12 @@ impl ReconnectingConnection {
         Self { target, options, connection: None }
     }
 
-    /// Returns the connection. Reconnects if it is closed or broken.
+    /// Returns the connection. Reconnects if it is closed, broken or probably dead.
     ///
     /// # Errors
     /// As [`connect`].
     pub async fn connection(&mut self) -> Result<Arc<Connection>, super::ConnectError> {
-        let open = match self.connection.take().filter(|open| !open.is_broken()) {
+        let open = match self.connection.take().filter(|open| open.is_reusable()) {
             Some(open) => open,
             None => Arc::new(connect(&self.target, &self.options).await?),
         };
@@ -108,7 +108,7 @@ impl ReconnectingConnection {
     }
 
     pub fn is_open(&self) -> bool {
-        self.connection.as_ref().is_some_and(|open| !open.is_broken())
+        self.connection.as_ref().is_some_and(|open| open.is_reusable())
     }
 
     /// Closes the connection. The next use opens a new one.

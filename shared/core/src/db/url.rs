@@ -1,34 +1,51 @@
-//! Connection strings. This module handles libpq's options for TLS, because the client library supports only some of
-//! them and rejects the others.
+//! A connection string as a [`Target`].
 
+use super::hosts::{Hosts, Server};
+use super::parameters::{self, Parameters};
+use super::silence::Probes;
 use super::tls::{self, Trust};
 use crate::config::{Config, Listen};
 use crate::{ExposeSecret as _, Secret};
 use hooks_api::FieldError;
 use std::path::{Path, PathBuf};
 use std::str::FromStr;
-use tokio_postgres::config::{SslMode, TargetSessionAttrs};
+use std::sync::Arc;
+use std::time::Duration;
+use tokio_postgres::config::{Host, LoadBalanceHosts, SslMode, SslNegotiation};
 use tokio_postgres_rustls::MakeRustlsConnect;
 
-/// The address of a database and how to connect to it. `Debug` does not show the password.
+/// The default of `connect_timeout`. libpq has none, and waits for a silent host as long as the operating system does.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// The address of a database and how to connect to it. Clones share what they learn about its hosts. `Debug` does not show
+/// the password.
 #[derive(Clone)]
 pub struct Target {
-    pub(super) config: tokio_postgres::Config,
-    pub tls: MakeRustlsConnect,
+    /// Everything but the hosts.
+    base: Arc<tokio_postgres::Config>,
+    pub(super) tls: MakeRustlsConnect,
     password_file: Option<PathBuf>,
+    pub(super) role: Role,
+    /// For each name, and for each address.
+    pub(super) connect_timeout: Duration,
+    pub(super) hosts: Arc<Hosts>,
+    pub(super) probes: Arc<Probes>,
 }
 
-/// The options of a connection string that the client library does not handle.
-#[derive(Debug, Default)]
-struct OwnOptions {
-    mode: Option<String>,
-    root_cert: Option<PathBuf>,
-    password_file: Option<PathBuf>,
+/// Which server to connect to.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Role {
+    /// One that accepts writes.
+    Primary,
+    /// The same, or else a read-only one. For a URL with a single host.
+    PreferPrimary,
+    /// One that is read-only.
+    Standby,
 }
 
 impl std::fmt::Debug for Target {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Target").field("hosts", &self.config.get_hosts()).finish_non_exhaustive()
+        f.debug_struct("Target").field("hosts", &self.hosts.entries).finish_non_exhaustive()
     }
 }
 
@@ -37,24 +54,39 @@ impl Target {
     /// Errors never contain the text itself, because it can contain a password.
     ///
     /// # Errors
-    /// If the URL is invalid or has no host, or a file that it names cannot be read.
+    /// If the URL is invalid or has no host, has a parameter that cannot be honoured, or names a file that cannot be read.
     pub fn parse(text: &Secret) -> Result<Self, FieldError> {
-        let (rest, options) = split_own_options(text.expose_secret())?;
-        let mut config = tokio_postgres::Config::from_str(&rest)
+        Self::parse_for(Role::Primary, text)
+    }
+
+    fn parse_for(role: Role, text: &Secret) -> Result<Self, FieldError> {
+        let (rest, parameters) = parameters::split(text.expose_secret())?;
+        let parsed = tokio_postgres::Config::from_str(&rest)
             .map_err(|error| format!("the database URL is invalid: {}", reason(&error)))?;
-        if config.get_hosts().is_empty() {
-            return Err("the database URL has no host".into());
+        let servers = servers(&parsed)?;
+        let role = role.narrowed(parameters.session_attributes.as_deref(), servers.len())?;
+        let (mode, trust) = security(&parameters)?;
+        let root_cert = parameters.root_cert.as_ref().filter(|name| *name != "system").map(PathBuf::from);
+        let mut tls = tls::config(trust, root_cert)?;
+        tls.enable_sni = parameters.sends_server_name.unwrap_or(true);
+        if parsed.get_ssl_negotiation() == SslNegotiation::Direct {
+            tls.alpn_protocols = vec![b"postgresql".to_vec()];
         }
-        if config.get_hosts().len() > 1 {
-            config.target_session_attrs(TargetSessionAttrs::ReadWrite);
-        }
-        let trust = apply_mode(&mut config, options.mode.as_deref())?;
-        let tls = MakeRustlsConnect::new(tls::config(trust, options.root_cert)?);
-        let password_file = options.password_file;
-        if let Some(path) = &password_file {
+        if let Some(path) = &parameters.password_file {
+            if parsed.get_password().is_some() {
+                return Err("the database URL has both a password and password_file: remove one".into());
+            }
             read_password(path).map_err(|why| format!("password_file `{}`: {why}", path.display()))?;
         }
-        Ok(Self { config, tls, password_file })
+        Ok(Self {
+            base: Arc::new(without_hosts(&parsed, mode, &parameters)),
+            tls: MakeRustlsConnect::new(tls),
+            password_file: parameters.password_file,
+            role,
+            connect_timeout: parameters.connect_timeout.unwrap_or(CONNECT_TIMEOUT),
+            hosts: Arc::new(Hosts::new(servers, parsed.get_load_balance_hosts() == LoadBalanceHosts::Random)),
+            probes: Arc::default(),
+        })
     }
 
     /// Parses `database_url`.
@@ -85,32 +117,38 @@ impl Target {
     /// As [`Self::parse`], with the name of the key.
     pub fn standby(config: &Config) -> Result<Option<Self>, FieldError> {
         let Some(text) = &config.read_database_url else { return Ok(None) };
-        let mut target = Self::parse(text).map_err(|error| format!("read_database_url: {error}"))?;
-        target.config.target_session_attrs(TargetSessionAttrs::ReadOnly);
-        Ok(Some(target))
+        Ok(Some(Self::parse_for(Role::Standby, text).map_err(|error| format!("read_database_url: {error}"))?))
     }
 
-    /// Whether a server that is read-only is the right one.
-    pub(super) fn is_read_only(&self) -> bool {
-        self.config.get_target_session_attrs() == TargetSessionAttrs::ReadOnly
-    }
-
-    /// The first host as `host:port/database`, for messages. Contains no user or password.
+    /// The hosts and the database as `a:5432,b:5432/hooks`, for messages. Contains no user or password.
     pub fn describe(&self) -> String {
-        use tokio_postgres::config::Host;
-        let host = match self.config.get_hosts().first() {
-            Some(Host::Tcp(name)) => name.clone(),
-            #[cfg(unix)]
-            Some(Host::Unix(path)) => path.display().to_string(),
-            _ => "?".to_owned(),
+        let hosts: Vec<String> = self.hosts.entries.iter().map(Server::to_string).collect();
+        format!("{}/{}", hosts.join(","), self.base.get_dbname().unwrap_or_default())
+    }
+
+    /// The settings for connecting to one server.
+    pub(super) fn config(&self, server: &Server, application_name: &str) -> tokio_postgres::Config {
+        let mut config = tokio_postgres::Config::clone(&self.base);
+        match &server.host {
+            Host::Tcp(name) => config.host(name),
+            Host::Unix(path) => config.host_path(path),
         };
-        let port = self.config.get_ports().first().copied().unwrap_or(5432);
-        format!("{host}:{port}/{}", self.config.get_dbname().unwrap_or_default())
+        config.port(server.port);
+        if let Some(address) = server.address {
+            config.hostaddr(address);
+        }
+        if let Some(password) = self.password() {
+            config.password(password.expose_secret());
+        }
+        if config.get_application_name().is_none() {
+            config.application_name(application_name);
+        }
+        config
     }
 
     /// Reads the password file. This happens for every new connection, so that a rotated password needs no restart.
     /// Returns None if there is no password file or if it cannot be read.
-    pub(super) fn password(&self) -> Option<Secret> {
+    fn password(&self) -> Option<Secret> {
         let path = self.password_file.as_deref()?;
         read_password(path)
             .inspect_err(
@@ -120,7 +158,7 @@ impl Target {
     }
 
     pub fn user(&self) -> Option<&str> {
-        self.config.get_user()
+        self.base.get_user()
     }
 }
 
@@ -134,70 +172,95 @@ fn reason(error: &tokio_postgres::Error) -> String {
     error.source().map_or_else(|| error.to_string(), |source| source.to_string())
 }
 
-/// Removes the options from the string that the client library does not handle.
-fn split_own_options(text: &str) -> Result<(String, OwnOptions), FieldError> {
-    let mut options = OwnOptions::default();
-    if text.starts_with("postgres://") || text.starts_with("postgresql://") {
-        let Some((base, query)) = text.split_once('?') else { return Ok((text.to_owned(), options)) };
-        let mut kept = Vec::new();
-        for pair in query.split('&').filter(|pair| !pair.is_empty()) {
-            let (key, value) = pair.split_once('=').unwrap_or((pair, ""));
-            let value = percent_encoding::percent_decode_str(value).decode_utf8_lossy().into_owned();
-            if !options.take(key, value)? {
-                kept.push(pair);
-            }
-        }
-        let rest = if kept.is_empty() { base.to_owned() } else { format!("{base}?{}", kept.join("&")) };
-        return Ok((rest, options));
-    }
-    if !text.contains('=') {
-        return Err("the database URL must look like postgres://user:password@host:5432/database".into());
-    }
-    let mut kept = Vec::new();
-    for word in text.split_whitespace() {
-        let (key, value) = word.split_once('=').unwrap_or((word, ""));
-        if !options.take(key, value.trim_matches('\'').to_owned())? {
-            kept.push(word);
-        }
-    }
-    Ok((kept.join(" "), options))
-}
-
-impl OwnOptions {
-    /// Returns true if the client library must not see the option.
-    fn take(&mut self, key: &str, value: String) -> Result<bool, FieldError> {
-        match key {
-            "sslmode" => self.mode = Some(value),
-            "sslrootcert" if value == "system" => self.root_cert = None,
-            "sslrootcert" => self.root_cert = Some(PathBuf::from(value)),
-            "password_file" => self.password_file = Some(PathBuf::from(value)),
-            "sslcert" | "sslkey" | "sslpassword" | "sslcrl" => {
-                return Err(FieldError::from(format!(
-                    "the option {key} of the database URL is not supported: authenticate with a password"
-                )));
-            }
-            "gssencmode" | "sslsni" | "sslcompression" | "fallback_application_name" => {}
-            _ => return Ok(false),
-        }
-        Ok(true)
+impl Role {
+    /// Applies `target_session_attrs`. It can only confirm what the URL is used for.
+    fn narrowed(self, attributes: Option<&str>, hosts: usize) -> Result<Self, FieldError> {
+        let expected = match (self, attributes) {
+            (Self::Standby, None | Some("read-only" | "standby" | "prefer-standby")) => return Ok(self),
+            (Self::Standby, _) => "read-only, because this URL is for a standby",
+            (_, None | Some("any")) if hosts == 1 => return Ok(Self::PreferPrimary),
+            (_, None | Some("read-write" | "primary")) => return Ok(self),
+            _ => "read-write, because hooks needs the primary",
+        };
+        Err(format!("the parameter target_session_attrs of the database URL must be {expected}").into())
     }
 }
 
-fn apply_mode(config: &mut tokio_postgres::Config, mode: Option<&str>) -> Result<Trust, FieldError> {
-    let (ssl, trust) = match mode {
-        None | Some("prefer") | Some("allow") => (SslMode::Prefer, Trust::Anything),
-        Some("disable") => (SslMode::Disable, Trust::Anything),
-        Some("require") => (SslMode::Require, Trust::Anything),
-        Some("verify-ca") => (SslMode::Require, Trust::Chain),
-        Some("verify-full") => (SslMode::Require, Trust::ChainAndName),
-        Some(other) => {
+/// The entries of `host`, `hostaddr` and `port`.
+fn servers(parsed: &tokio_postgres::Config) -> Result<Vec<Server>, FieldError> {
+    let (addresses, ports) = (parsed.get_hostaddrs(), parsed.get_ports());
+    let hosts = match parsed.get_hosts() {
+        [] => addresses.iter().map(|address| Host::Tcp(address.to_string())).collect(),
+        hosts => hosts.to_vec(),
+    };
+    if hosts.is_empty() {
+        return Err("the database URL has no host".into());
+    }
+    if ![0, hosts.len()].contains(&addresses.len()) || ![0, 1, hosts.len()].contains(&ports.len()) {
+        return Err(
+            "the database URL must have as many values for hostaddr and for port as it has hosts".into()
+        );
+    }
+    let server = |(index, host)| Server {
+        host,
+        address: addresses.get(index).copied(),
+        port: ports.get(index).or(ports.first()).copied().unwrap_or(5432),
+    };
+    Ok(hosts.into_iter().enumerate().map(server).collect())
+}
+
+/// The client library cannot remove hosts from its settings, so this copies everything else.
+fn without_hosts(
+    parsed: &tokio_postgres::Config,
+    mode: SslMode,
+    given: &Parameters,
+) -> tokio_postgres::Config {
+    let mut config = tokio_postgres::Config::new();
+    config
+        .ssl_mode(mode)
+        .ssl_negotiation(parsed.get_ssl_negotiation())
+        .channel_binding(parsed.get_channel_binding())
+        .keepalives(parsed.get_keepalives());
+    parsed.get_user().map(|user| config.user(user));
+    parsed.get_password().map(|password| config.password(password));
+    parsed.get_dbname().map(|name| config.dbname(name));
+    parsed.get_options().map(|options| config.options(options));
+    parsed
+        .get_application_name()
+        .or(given.fallback_name.as_deref())
+        .map(|name| config.application_name(name));
+    // By default, TCP notices within 30 s that a host is gone.
+    let or = |given: Option<Duration>, seconds| {
+        Some(given.unwrap_or(Duration::from_secs(seconds))).filter(|time| !time.is_zero())
+    };
+    or(given.user_timeout, 15).map(|time| config.tcp_user_timeout(time));
+    or(given.keepalives_idle, 15).map(|time| config.keepalives_idle(time));
+    or(given.keepalives_interval, 5).map(|time| config.keepalives_interval(time));
+    if let count @ 1.. = given.keepalives_count.unwrap_or(3) {
+        config.keepalives_retries(count);
+    }
+    config
+}
+
+/// As in libpq, an authority that is named is also checked, and `system` implies `verify-full`.
+fn security(parameters: &Parameters) -> Result<(SslMode, Trust), FieldError> {
+    let root_cert = parameters.root_cert.as_deref();
+    let named = if root_cert.is_some() { Trust::Chain } else { Trust::Anything };
+    Ok(match (parameters.ssl_mode.as_deref(), root_cert) {
+        (Some("verify-full"), _) | (None, Some("system")) => (SslMode::Require, Trust::ChainAndName),
+        (Some("verify-ca"), _) => (SslMode::Require, Trust::Chain),
+        (Some("require"), _) => (SslMode::Require, named),
+        (None | Some("prefer" | "allow"), _) => (SslMode::Prefer, named),
+        (Some("disable"), None) => (SslMode::Disable, Trust::Anything),
+        (Some("disable"), Some(_)) => {
+            return Err("sslrootcert has no effect with sslmode=disable: remove one of them".into());
+        }
+        (Some(other), _) => {
             return Err(FieldError::from(format!(
                 "the sslmode `{other}` is invalid: use disable, prefer, require, verify-ca or verify-full"
             )));
         }
-    };
-    config.ssl_mode(ssl);
-    Ok(trust)
+    })
 }
 
 #[cfg(test)]
@@ -254,6 +317,66 @@ mod tests {
 
     #[test]
     fn several_hosts_are_accepted() {
-        assert_eq!(parse("postgres://u@a:1,b:2/x").map(|t| t.config.get_hosts().len()), Ok(2));
+        assert_eq!(parse("postgres://u@a:1,b:2/x").expect("valid").describe(), "a:1,b:2/x");
+        assert_eq!(parse("hostaddr=::1,192.0.2.1 port=1").expect("valid").describe(), "[::1]:1,192.0.2.1:1/");
+    }
+
+    #[test]
+    fn parameters_have_the_meaning_that_libpq_gives_them() {
+        for text in [
+            "postgres://u:a%20%20b@db/x?connect_timeout=2&tcp_user_timeout=1500&keepalives_idle=7&keepalives_interval=0\
+             &keepalives_count=9&application_name=mine&options=-c%20work_mem%3D8MB",
+            "host=db password='a  b' connect_timeout = 2 tcp_user_timeout='1500' keepalives_idle=7 keepalives_interval=0 \
+             keepalives_count=9 fallback_application_name=mine options='-c work_mem=8MB'",
+        ] {
+            let target = parse(text).expect(text);
+            let config = target.config(&target.hosts.entries[0], "ours");
+            assert_eq!(target.connect_timeout, Duration::from_secs(2));
+            assert_eq!(config.get_tcp_user_timeout(), Some(&Duration::from_millis(1500)));
+            assert_eq!(config.get_keepalives_idle(), Duration::from_secs(7));
+            assert_eq!((config.get_keepalives_interval(), config.get_keepalives_retries()), (None, Some(9)));
+            assert_eq!(
+                (config.get_application_name(), config.get_options()),
+                (Some("mine"), Some("-c work_mem=8MB"))
+            );
+            assert_eq!(config.get_password(), Some(&b"a  b"[..]));
+        }
+        assert!(!parse("postgres://db?keepalives=0").expect("valid").base.get_keepalives());
+    }
+
+    #[test]
+    fn parameter_that_cannot_be_honoured_is_rejected_by_name() {
+        for parameter in [
+            "connect_timeout=0",
+            "connect_timeout=soon",
+            "target_session_attrs=any",
+            "target_session_attrs=read-only",
+            "gssencmode=require",
+            "sslcompression=1",
+            "sslsni=no",
+            "sslcert=me.pem",
+            "sslrootcert=ca.pem&sslmode=disable",
+            "options=-c%20statement_timeout%3D1min",
+            "options=--search-path%3Dpublic",
+            "password_file=/run/password",
+            "hostaddr=192.0.2.1",
+        ] {
+            let error = parse(&format!("postgres://u:p@a,b/x?{parameter}")).expect_err(parameter).to_string();
+            assert!(error.contains(parameter.split('=').next().expect("a key")), "{parameter}: {error}");
+        }
+        let for_standby = |text: &str| Target::parse_for(Role::Standby, &Secret::from(text));
+        assert!(for_standby("postgres://a/x?target_session_attrs=read-write").is_err());
+        assert!(for_standby("postgres://a/x?target_session_attrs=standby").is_ok());
+    }
+
+    #[test]
+    fn named_authority_is_checked_in_every_mode() {
+        for (mode, expected) in
+            [("prefer", Trust::Chain), ("require", Trust::Chain), ("verify-full", Trust::ChainAndName)]
+        {
+            let (_, parameters) =
+                parameters::split(&format!("sslmode={mode} sslrootcert=ca.pem")).expect(mode);
+            assert_eq!(security(&parameters).expect(mode).1, expected);
+        }
     }
 }

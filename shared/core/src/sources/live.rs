@@ -13,15 +13,13 @@ use std::sync::Arc;
 use std::time::Duration;
 use time::OffsetDateTime;
 use tokio::sync::{Notify, watch};
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, sleep};
 use tokio_postgres::Row;
 
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// Scripts make many changes in a row and wait for each, so the first polls after a change come sooner.
 const QUICK_POLL_INTERVAL: Duration = Duration::from_millis(100);
 const QUICK_POLLS: u32 = 20;
-/// The time limit of one load. A server that does not respond must not keep an expired secret valid.
-const LOAD_LIMIT: Duration = Duration::from_secs(10);
 
 /// The current sources of a service. Cheap to clone.
 #[derive(Debug, Clone)]
@@ -66,7 +64,7 @@ impl LiveSources {
     /// # Errors
     /// As [`Self::reload`].
     pub async fn reload_on(&self, connection: &Connection) -> Result<Arc<Snapshot>, StoreError> {
-        timeout(LOAD_LIMIT, self.loader.load(connection)).await.inspect_err(|_| connection.mark_broken())?
+        self.loader.load(connection).await
     }
 
     /// Applies a changed file, whose top-level defaults also apply to managed sources. Needs no database.

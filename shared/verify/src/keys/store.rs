@@ -153,7 +153,8 @@ impl KeyStore {
         self.put(wanted.name(), key, now + keep, now);
     }
 
-    fn is_fresh(&self, wanted: &KeyRequest, now: OffsetDateTime) -> bool {
+    /// Whether [`Self::fill`] has nothing to do.
+    pub fn is_fresh(&self, wanted: &KeyRequest, now: OffsetDateTime) -> bool {
         self.keys.lock().get(&wanted.name()).is_some_and(|(_, until)| now < *until)
     }
 

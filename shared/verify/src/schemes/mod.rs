@@ -46,6 +46,7 @@ pub(crate) struct Scheme {
     id_with_event_type: bool,
     duplicate_policy: DuplicatePolicy,
     unique_bodies: bool,
+    is_interactive: bool,
     event_type: Vec<Selector>,
     has_secret: bool,
     handshake_until: Option<OffsetDateTime>,
@@ -92,6 +93,7 @@ impl Scheme {
             id_with_event_type: fields.flag("id_with_event_type", false),
             duplicate_policy: fields.named("duplicates", &DuplicatePolicy::NAMES).unwrap_or_default(),
             unique_bodies: fields.flag("unique_bodies", false),
+            is_interactive: fields.flag("interactive", false),
             event_type: fields.parsed("event_type", Selector::parse),
             has_secret: !secrets.is_empty(),
             handshake_until: settings.handshake_until,
@@ -223,6 +225,7 @@ impl Scheme {
             event_type,
             dedupe,
             duplicate_policy: self.duplicate_policy,
+            is_interaction: self.is_interactive,
             scheme,
         }
     }
@@ -241,6 +244,7 @@ impl Scheme {
             id_event_type: spellings(if self.id_with_event_type { &self.event_type } else { &[] }),
             duplicate_policy: self.duplicate_policy,
             unique_bodies: self.unique_bodies,
+            is_interactive: self.is_interactive,
             handshakes: self.challenges.iter().map(|rule| rule.kind).chain(self.check.handshake()).collect(),
         }
     }

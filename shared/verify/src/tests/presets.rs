@@ -29,6 +29,9 @@ struct Expectation {
     /// Every body contains a unique id or time.
     #[serde(default)]
     unique_bodies: bool,
+    /// A person waits for the response.
+    #[serde(default)]
+    interactive: bool,
 }
 
 #[derive(Debug, Deserialize)]
@@ -167,6 +170,9 @@ pub(super) fn complaints(name: &str, value: &Value) -> Vec<String> {
     }
     if verifier.summary().iter().any(|alternative| alternative.unique_bodies != expected.unique_bodies) {
         complaints.push(format!("unique_bodies is not {}", expected.unique_bodies));
+    }
+    if verifier.summary().iter().any(|alternative| alternative.is_interactive != expected.interactive) {
+        complaints.push(format!("interactive is not {}", expected.interactive));
     }
     let limits = verifier.limits();
     let wanted: Vec<(Option<i64>, Option<i64>)> =

@@ -1,5 +1,6 @@
 //! A TCP proxy that breaks connections on purpose, between a service and its database or a client and a service.
 
+mod dead;
 mod frames;
 mod link;
 mod trip;
@@ -16,6 +17,7 @@ use tokio::net::TcpListener;
 use tokio::sync::watch;
 use tokio::task::{JoinHandle, JoinSet};
 
+pub use dead::DeadHost;
 pub use trip::{At, Cut, Trip, is_commit};
 
 use crate::gate::Gate;

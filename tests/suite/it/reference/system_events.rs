@@ -122,6 +122,19 @@ const EVENTS: &[SystemEvent] = &[
         count: 1,
         data: r#"{"source": "github", "rejected": 2, "expired": 0, "abandoned": 1}"#,
     },
+    SystemEvent {
+        kind: "ingest.recovered",
+        when: "An ingest process stores events again after it had to respond with 503. Each process reports its \
+            own outage. `stored` counts the webhooks that it [held](../guides/failover.md#what-ingest-does-during-an-outage) \
+            and that are in the log now. Those that it `dropped` or has `not_held` are lost unless the provider \
+            retries. `lost` lists the 20 sources with most of them.",
+        subject: "7f0c1c9e-52f1-4b5e-9d0a-3f6f1f0f8a11",
+        count: 1,
+        data: r#"{"instance": "7f0c1c9e-52f1-4b5e-9d0a-3f6f1f0f8a11", "since": null, "until": "2026-01-15T09:00:32Z",
+            "seconds": 32, "cause": "unreachable", "error": "the database is unreachable", "stored": 101, "dropped": 0,
+            "not_held": 2, "lost": [{"source": "slack", "count": 2}], "lost_sources": 1,
+            "lost_since": "2026-01-15T09:00:04Z", "lost_until": "2026-01-15T09:00:19Z"}"#,
+    },
 ];
 
 /// Stores the event and returns its body, with fixed times.

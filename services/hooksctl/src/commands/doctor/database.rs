@@ -14,6 +14,7 @@ use anyhow::Result;
 use hooks_core::Config;
 use hooks_core::config::Listen;
 use hooks_core::db::{Connection, ConnectionOptions, SchemaState, Target, check_schema, connect};
+use hooks_core::store_problems::store_problems;
 use std::time::{Duration, Instant};
 
 /// Runs all checks. Stops early if the remaining ones make no sense. Returns whether it has listed the services.
@@ -70,6 +71,11 @@ pub async fn examine(config: Option<&Config>, args: &Args, report: &mut Report) 
     unknown_sources(&connection, report).await?;
     recovery(&connection, report).await?;
     outboxes(&connection, config, report).await?;
+    let problems = store_problems(&connection).await.map_err(failed)?;
+    problems.iter().try_for_each(|problem| report.add_once(services::cannot_store(*problem)))?;
+    if problems.iter().any(|problem| problem.stops_all_writes()) {
+        return Ok(false);
+    }
     services::instances(&connection, report).await?;
     sources::services_behind(&connection).await?.map_or(Ok(()), |finding| report.add(finding))?;
     Ok(true)

@@ -24,6 +24,8 @@ pub struct Report {
     paint: Paint,
     /// The findings of the current section, until the next one begins.
     section: Vec<Finding>,
+    /// The details that [`Self::add_once`] has seen.
+    reported: Vec<String>,
     bad: usize,
     away: usize,
     warnings: usize,
@@ -32,12 +34,30 @@ pub struct Report {
 
 impl Report {
     pub fn new(style: Style) -> Self {
-        Self { style, paint: Paint::stdout(), section: Vec::new(), bad: 0, away: 0, warnings: 0, skipped: 0 }
+        Self {
+            style,
+            paint: Paint::stdout(),
+            section: Vec::new(),
+            reported: Vec::new(),
+            bad: 0,
+            away: 0,
+            warnings: 0,
+            skipped: 0,
+        }
     }
 
     /// True if the details of a check are shown, so that it may take its time.
     pub fn is_thorough(&self) -> bool {
         self.style != Style::Summary
+    }
+
+    /// Like [`Self::add`], for a finding that several checks can make.
+    pub fn add_once(&mut self, finding: Finding) -> Result<()> {
+        if self.reported.contains(&finding.detail) {
+            return Ok(());
+        }
+        self.reported.push(finding.detail.clone());
+        self.add(finding)
     }
 
     /// Fails only if standard output is closed.

@@ -9,6 +9,7 @@ use crate::database::{failed, store};
 use crate::dev::discovery::DevFolder;
 use crate::output::latency;
 use anyhow::Result;
+use hooks_api::overview::StoreProblem;
 use hooks_core::admin::TIME_HEADER;
 use hooks_core::db::{Connection, FromRow};
 use std::collections::BTreeSet;
@@ -30,11 +31,19 @@ pub async fn examine(endpoints: &[&Endpoint], listed: bool, report: &mut Report)
         let time =
             response.as_ref().ok().filter(|_| endpoint.service == ServiceKind::Ingest).and_then(server_time);
         let clock = time.map(|time| clock::compare("clock: ingest", "ingest's", time, sent_at));
+        let problem =
+            response.as_ref().ok().and_then(|response| response.headers().get(StoreProblem::HEADER));
+        let problem = problem.map(|name| StoreProblem::named(name.to_str().unwrap_or_default()));
+        problem.map_or(Ok(()), |problem| report.add_once(cannot_store(problem)))?;
         let health = health(endpoint, response, sent_at.elapsed());
         report.add(if listed { health } else { health.brief(endpoint.service.name()) })?;
         clock.map_or(Ok(()), |clock| report.add(clock))?;
     }
     Ok(())
+}
+
+pub fn cannot_store(problem: StoreProblem) -> Finding {
+    Finding::bad("store", format!("ingest cannot store events: {}. {}", problem.reason(), problem.advice()))
 }
 
 fn server_time(response: &reqwest::Response) -> Option<OffsetDateTime> {

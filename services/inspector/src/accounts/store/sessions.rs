@@ -15,10 +15,10 @@ hooks_core::statements! {
     CREATE =
         "insert into hooks_relay.sessions (id, user_id, secret_hash, expires_at, address, user_agent)
          values ($1, $2, $3, now() + make_interval(secs => $4), $5, $6)";
-    /// Extends the session $1: it is now valid for $2 seconds from now.
+    /// Extends the session $1: it is now valid for $2 seconds from now. Does not wait for a synchronous standby.
     PROLONG =
         "update hooks_relay.sessions set last_used_at = now(), expires_at = now() + make_interval(secs => $2)
-         where id = $1";
+         where id = $1 and set_config('synchronous_commit', 'local', true) <> ''";
     /// Ends the session $1. If $2 is not null, only if it belongs to that user.
     DELETE = "delete from hooks_relay.sessions where id = $1 and ($2::uuid is null or user_id = $2)";
     /// Ends all sessions of the user $1 except $2.

@@ -11,10 +11,11 @@ hooks_core::statements! {
              case when revoked_at is not null then 'revoked' when expires_at <= now() then 'expired' end as ended
          from hooks_relay.tokens
          where secret_hash = $1";
-    /// Records that the token $1 is used. Writes at most once per minute.
+    /// Records that the token $1 is used. Writes at most once per minute, and does not wait for a synchronous standby.
     NOTE_USE =
         "update hooks_relay.tokens set last_used_at = now()
-         where id = $1 and (last_used_at is null or last_used_at < now() - interval '1 minute')";
+         where id = $1 and (last_used_at is null or last_used_at < now() - interval '1 minute')
+             and set_config('synchronous_commit', 'local', true) <> ''";
     /// Creates the token $1, valid for $7 seconds (null: until it is revoked), but not beyond $9.
     CREATE =
         "insert into hooks_relay.tokens (id, name, kind, scopes, secret_hash, owner_id, expires_at, created_by)

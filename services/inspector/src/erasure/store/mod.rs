@@ -64,6 +64,7 @@ pub(super) async fn returning_day(
 pub(super) async fn erase(db: &Connection, events: &[EventKey]) -> Result<ErasureResult, StoreError> {
     // Large bodies and many deliveries need more than the usual limit. A handler may take 30 seconds.
     db.batch_execute("set local statement_timeout = '25s'").await?;
+    let _longer = db.allow_extra(std::time::Duration::from_secs(20));
     let (sources, sequences): (Vec<&str>, Vec<i64>) =
         events.iter().map(|event| (event.source.as_str(), event.sequence)).unzip();
     Ok(db.find(ERASE, &[&sources, &sequences]).await?.unwrap_or_default())

@@ -22,11 +22,12 @@ use crate::ui::phrases::counted;
 use crate::ui::plot::{self, Span, Unit};
 use crate::ui::words::{Tone, count, duration, grouped, prose, status, when};
 use crate::{push, sources};
-use hooks_api::overview::{Overview, Period, Process};
+use hooks_api::overview::{Overview, Period, Process, StoreProblem};
 use hooks_api::push::Subscription;
 use hooks_api::sources::Source;
 use hooks_api::{DeliveryState, SubscriptionState};
 use hooks_core::config::SYSTEM_SOURCE;
+use hooks_core::store_problems::store_problems;
 use maud::{Markup, html};
 use std::collections::{BTreeSet, HashMap};
 
@@ -53,7 +54,7 @@ struct Status {
 
 pub async fn show(context: RequestContext) -> Result<Response, Error> {
     let mut sources = visible(&context).await?;
-    if first_run::is_waiting(&sources) {
+    if first_run::is_waiting(&sources) && store_problems(&*context.connection().await?).await?.is_empty() {
         return Ok(first_run::page(&context, &sources));
     }
     let period = period::chosen(&context, Period::Hour);
@@ -133,6 +134,7 @@ impl Status {
         // A missing service may be why receivers get nothing, so it must not be folded away behind them.
         let at = failed.min(MAX_FINDINGS - 1);
         problems.splice(at..at, self.service_problems());
+        problems.splice(0..0, self.overview.store_problems.iter().map(store_problem));
         if context.caller.is_admin() {
             let outboxes: Vec<&String> = context.state.config.outboxes.keys().collect();
             let ingest =
@@ -192,10 +194,11 @@ impl Status {
 
     fn service_problems(&self) -> Vec<Markup> {
         let processes = &self.overview.processes;
+        let can_report = !self.overview.store_problems.iter().any(|problem| problem.stops_all_writes());
         let details = || html! { a.button href="#services" { "Show services" } };
         let mut found: Vec<Markup> = processes
             .iter()
-            .filter(|process| is_missing(process, processes))
+            .filter(|process| can_report && is_missing(process, processes))
             .map(|process| {
                 let words = html! {
                     strong { (process.service) } " Not responding. Last seen " (when(process.seen_at)) "."
@@ -306,6 +309,12 @@ fn is_missing(process: &Process, all: &[Process]) -> bool {
         other.alive && other.service == process.service && other.started_at > process.seen_at
     };
     !process.alive && !all.iter().any(replaces)
+}
+
+fn store_problem(problem: &StoreProblem) -> Markup {
+    let words =
+        html! { strong { "ingest" } " Cannot store events: " (problem.reason()) ". " (problem.advice()) };
+    finding(Tone::Bad, words, html! {})
 }
 
 fn ingest_problem(problem: &IngestProblem) -> Markup {

@@ -627,8 +627,16 @@ sections:
         type: duration
         default: 10s
         about: >-
-          How long ingest tries to learn the outcome of an interrupted commit before it responds with 503. At least
-          `100ms`. If it is too short, a brief failover rejects events. If it is too long, providers time out first.
+          How long a request waits for the database before it gets 503. At least `100ms`. If it is too short, a brief
+          failover rejects events. If it is too long, providers time out first.
+      hold_for:
+        type: duration
+        values: ["off"]
+        default: 1h
+        about: >-
+          How long ingest [holds a webhook in memory](../guides/failover.md#what-ingest-does-during-an-outage) after its
+          503, to store it when the database returns. At least `1s`. If it is too short, an outage loses the webhooks of
+          providers that never retry. If it is too long, old webhooks use the memory that newer ones need.
 
   - id: subscribe
     title: Subscribe
@@ -776,6 +784,10 @@ sections:
         type: literal_boolean
         default: false
         about: Treats equal bodies as duplicates if there is no id and no signed time. Every body must contain a unique value.
+      interactive:
+        type: literal_boolean
+        default: false
+        about: A person waits for the response, as for a chat command. Ingest does not hold such a request in an outage.
       only_if: {type: mapping, about: Locations and their values. This alternative applies only to requests that match.}
       challenge: {type: challenge, many: list, about: The handshakes with which the provider tests the URL.}
       url: {type: url, otherwise: the source's `public_url`, about: The URL that you entered at the provider.}

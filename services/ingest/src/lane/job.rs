@@ -1,0 +1,124 @@
+//! An event on its way into the log, and what happens to it if its sender cannot wait.
+
+use crate::budget::Reservation;
+use crate::event::NewEvent;
+use crate::outage::{Fate, Outages};
+use crate::sources::{CurrentSources, ReadySource};
+use bytes::Bytes;
+use hooks_core::event::decode_headers;
+use hooks_verify::{Request, Verdict};
+use std::sync::Arc;
+use std::time::Instant;
+use time::OffsetDateTime;
+use tokio::sync::oneshot;
+
+/// The result of storing an event.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum StoreOutcome {
+    /// Committed with this sequence number.
+    Stored { sequence: i64 },
+    /// The event was already committed, with this sequence number.
+    Duplicate { sequence: i64 },
+    /// The database will never accept this event. The other events of its batch are not affected.
+    NotStorable { reason: String },
+    /// It is unknown whether the event was stored. The sender should retry.
+    Unavailable { reason: String },
+}
+
+/// Who has sent an event. This decides what happens after `ingest.commit_deadline`.
+#[derive(Debug)]
+pub enum Origin {
+    /// A publisher, an outbox or recovery. They send it again, so nothing is lost.
+    Retrying,
+    /// A provider, which may never send it again.
+    Webhook(Webhook),
+}
+
+#[derive(Debug)]
+pub struct Webhook {
+    /// The source as it was when it verified the request.
+    pub source: Arc<ReadySource>,
+    pub verified_at: OffsetDateTime,
+    /// None if it must not be held.
+    pub hold_until: Option<OffsetDateTime>,
+}
+
+#[derive(Debug)]
+pub struct Job {
+    pub event: NewEvent,
+    pub origin: Origin,
+    /// Releases the memory when the job is dropped.
+    pub memory: Reservation,
+    pub reply: oneshot::Sender<StoreOutcome>,
+    /// When its sender began to wait.
+    pub since: Instant,
+    /// Its position in the order of arrival. The queue sets it.
+    pub number: u64,
+    /// Whether it was in a batch that failed.
+    pub has_failed: bool,
+    /// For how many seconds it had been held when it was last taken. None while its sender waits.
+    pub held_seconds: Option<i64>,
+}
+
+impl Job {
+    /// Releases the memory before it responds, so that a client with a response can use that memory for its next
+    /// request.
+    pub fn finish(self, outcome: StoreOutcome) {
+        let Self { event, memory, reply, .. } = self;
+        drop(event);
+        drop(memory);
+        let _ = reply.send(outcome);
+    }
+
+    pub fn webhook(&self) -> Option<&Webhook> {
+        match &self.origin {
+            Origin::Webhook(webhook) => Some(webhook),
+            Origin::Retrying => None,
+        }
+    }
+
+    /// Records what became of the job after its sender had stopped waiting.
+    pub fn count(&self, outages: &Outages, fate: Fate) {
+        outages.count(
+            &self.event.source,
+            self.since,
+            self.webhook().map(|webhook| webhook.verified_at),
+            fate,
+        );
+    }
+
+    pub fn is_held(&self) -> bool {
+        self.held_seconds.is_some()
+    }
+
+    /// How far back to look for a duplicate. A held event is a duplicate of whatever it was one of when it arrived.
+    pub fn window_seconds(&self) -> i64 {
+        self.event.window_seconds + self.held_seconds.unwrap_or(0)
+    }
+
+    /// Makes the job use only the memory that [`NewEvent::size`] says, and counts all of it against the budget.
+    pub fn begin_holding(&mut self) {
+        if self.held_seconds.replace(0).is_none() {
+            // The buffer in which the body arrived can be twice as large.
+            self.event.body = Bytes::copy_from_slice(&self.event.body);
+            self.memory.resize(self.event.size() as u64);
+        }
+    }
+
+    /// Whether its source still exists, and would still accept its signature.
+    pub fn is_still_genuine(&self, sources: &CurrentSources) -> bool {
+        let (Some(webhook), event) = (self.webhook(), &self.event) else { return true };
+        sources.get(&event.source).is_some_and(|source| {
+            Arc::ptr_eq(&source, &webhook.source) || {
+                let request = Request {
+                    method: &event.method,
+                    target: &String::from_utf8_lossy(&event.target),
+                    headers: &decode_headers(&event.headers),
+                    body: &event.body,
+                    remote_addr: event.remote_addr,
+                };
+                matches!(source.verifier.verify(&request, webhook.verified_at), Verdict::Ok(_))
+            }
+        })
+    }
+}

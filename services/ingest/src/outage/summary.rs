@@ -1,0 +1,147 @@
+//! What happened to the webhooks of one outage.
+
+use hooks_api::Timestamp;
+use hooks_api::overview::StoreProblem;
+use serde_json::{Value, json};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use time::OffsetDateTime;
+
+/// The most sources that the system event lists. The log names all.
+const MAX_LISTED_SOURCES: usize = 20;
+
+/// What became of a webhook after its sender had got a 503.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Fate {
+    Stored,
+    /// It was in the log already, for example because another process has stored the provider's retry.
+    Duplicate,
+    /// `hold_for` is off, its retry would not be recognised, or it is an interaction.
+    NotHeld,
+    /// It was held for as long as it may be.
+    Expired,
+    /// Held webhooks had used their share of `byte_budget`.
+    NoCapacity,
+    /// Its source was deleted, or no longer accepts its signature.
+    Withdrawn,
+    NotStorable,
+    /// The process stopped.
+    Stopped,
+}
+
+impl Fate {
+    pub const ALL: [Self; 8] = [
+        Self::Stored,
+        Self::Duplicate,
+        Self::NotHeld,
+        Self::Expired,
+        Self::NoCapacity,
+        Self::Withdrawn,
+        Self::NotStorable,
+        Self::Stopped,
+    ];
+
+    /// The label `outcome` in the metrics.
+    pub fn label(self) -> &'static str {
+        match self {
+            Self::Stored => "stored",
+            Self::Duplicate => "duplicate",
+            Self::NotHeld => "not_held",
+            Self::Expired => "expired",
+            Self::NoCapacity => "no_capacity",
+            Self::Withdrawn => "withdrawn",
+            Self::NotStorable => "not_storable",
+            Self::Stopped => "stopped",
+        }
+    }
+}
+
+/// A period in which senders got 503 because their events could not be stored in time.
+#[derive(Debug, Clone)]
+pub struct Outage {
+    pub since: OffsetDateTime,
+    pub until: OffsetDateTime,
+    pub problem: StoreProblem,
+    stored: u64,
+    dropped: u64,
+    not_held: u64,
+    /// The webhooks that were dropped or not held, by source.
+    lost: BTreeMap<Arc<str>, Lost>,
+}
+
+/// A number of webhooks, and when the first and the last of them arrived.
+#[derive(Debug, Clone, Copy)]
+struct Lost {
+    count: u64,
+    first_at: OffsetDateTime,
+    last_at: OffsetDateTime,
+}
+
+impl Lost {
+    fn and(self, other: Self) -> Self {
+        Self {
+            count: self.count + other.count,
+            first_at: self.first_at.min(other.first_at),
+            last_at: self.last_at.max(other.last_at),
+        }
+    }
+}
+
+impl Outage {
+    pub fn new(since: OffsetDateTime, problem: StoreProblem) -> Self {
+        Self { since, until: since, problem, stored: 0, dropped: 0, not_held: 0, lost: BTreeMap::new() }
+    }
+
+    pub fn count(&mut self, source: &Arc<str>, arrived_at: OffsetDateTime, fate: Fate) {
+        match fate {
+            Fate::Stored | Fate::Duplicate => return self.stored += 1,
+            Fate::NotHeld => self.not_held += 1,
+            _ => self.dropped += 1,
+        }
+        self.lose(source.clone(), Lost { count: 1, first_at: arrived_at, last_at: arrived_at });
+    }
+
+    fn lose(&mut self, source: Arc<str>, lost: Lost) {
+        self.lost.entry(source).and_modify(|known| *known = known.and(lost)).or_insert(lost);
+    }
+
+    /// Adds an outage that ended before this one could be reported.
+    pub fn extend(&mut self, later: Self) {
+        self.until = later.until;
+        self.stored += later.stored;
+        self.dropped += later.dropped;
+        self.not_held += later.not_held;
+        later.lost.into_iter().for_each(|(source, lost)| self.lose(source, lost));
+    }
+
+    fn seconds(&self) -> i64 {
+        (self.until - self.since).whole_seconds().max(1)
+    }
+
+    /// The log is the only record if the process stops before the database is back.
+    pub fn log(&self) {
+        let Self { stored, dropped, not_held, .. } = *self;
+        log::warn!(cause = self.problem.as_str(), stored, dropped, not_held;
+            "could not store events for {} s", self.seconds());
+        for (source, Lost { count, first_at, last_at }) in &self.lost {
+            log::error!(source = source.as_ref(), count = *count, first_at:% = Timestamp(*first_at), last_at:% = Timestamp(*last_at);
+                "dropped webhooks; unless the provider retries, resend them from its delivery log");
+        }
+    }
+
+    /// The `data` of the event `ingest.recovered`.
+    pub fn data(&self, instance: uuid::Uuid) -> Value {
+        let mut lost: Vec<_> = self.lost.iter().collect();
+        lost.sort_by_key(|(_, lost)| std::cmp::Reverse(lost.count));
+        let listed =
+            |(source, lost): &(&Arc<str>, &Lost)| json!({"source": source.as_ref(), "count": lost.count});
+        let all = self.lost.values().copied().reduce(Lost::and);
+        json!({
+            "instance": instance, "since": Timestamp(self.since), "until": Timestamp(self.until), "seconds": self.seconds(),
+            "cause": self.problem, "error": self.problem.reason(),
+            "stored": self.stored, "dropped": self.dropped, "not_held": self.not_held,
+            "lost": lost.iter().take(MAX_LISTED_SOURCES).map(listed).collect::<Vec<_>>(), "lost_sources": lost.len(),
+            "lost_since": all.map(|all| Timestamp(all.first_at)), "lost_until": all.map(|all| Timestamp(all.last_at)),
+        })
+    }
+}

@@ -1,0 +1,93 @@
+//! The time limits and session settings of a connection.
+
+use std::time::Duration;
+
+/// The settings that every session gets. A URL that sets one of them is rejected.
+pub(super) const FIXED_SETTINGS: [&str; 10] = [
+    "search_path",
+    "statement_timeout",
+    "lock_timeout",
+    "idle_in_transaction_session_timeout",
+    "tcp_keepalives_idle",
+    "tcp_keepalives_interval",
+    "tcp_keepalives_count",
+    "jit",
+    "plan_cache_mode",
+    "timezone",
+];
+
+/// The time limits and settings of a connection. Zero means no limit.
+#[derive(Debug, Clone, Copy)]
+pub struct ConnectionOptions {
+    /// Used unless the URL has one.
+    pub application_name: &'static str,
+    pub statement_timeout: Duration,
+    pub lock_timeout: Duration,
+    pub idle_in_transaction_timeout: Duration,
+    /// If false, the server plans with the actual values, so that it locks only the partitions that it needs. If true,
+    /// it plans only once, and always uses indexes, because it knows neither the values nor the tables' later sizes. This
+    /// suits statements with large values.
+    pub generic_plans: bool,
+}
+
+impl ConnectionOptions {
+    /// Options for the short statements of a service.
+    pub const fn service(application_name: &'static str) -> Self {
+        Self {
+            application_name,
+            statement_timeout: Duration::from_secs(5),
+            lock_timeout: Duration::from_secs(2),
+            idle_in_transaction_timeout: Duration::from_secs(10),
+            generic_plans: false,
+        }
+    }
+
+    /// Options without limits, for migrations, maintenance and reports.
+    pub const fn unhurried(application_name: &'static str) -> Self {
+        Self {
+            statement_timeout: Duration::ZERO,
+            lock_timeout: Duration::ZERO,
+            idle_in_transaction_timeout: Duration::ZERO,
+            ..Self::service(application_name)
+        }
+    }
+
+    /// The statements that begin a session.
+    ///
+    /// The server also sends keepalives. Otherwise, if a client disappears during a pipelined transaction, the server
+    /// keeps its locks for two hours, the default of TCP.
+    ///
+    /// Statements name their schema. The fixed `search_path` keeps the owner of a database from replacing PostgreSQL's
+    /// functions with its own.
+    ///
+    /// Just-in-time compilation is off. It once took 4 s for a statement that runs for 10 ms.
+    ///
+    /// Commits wait until they are flushed, whatever the server's default is: a provider that gets a 2xx sends nothing
+    /// again. Stricter levels stay.
+    pub(super) fn settings(&self) -> String {
+        let millis = |limit: Duration| limit.as_millis().to_string();
+        // In the order of `FIXED_SETTINGS`.
+        let values: [&str; FIXED_SETTINGS.len()] = [
+            "pg_catalog, pg_temp",
+            &millis(self.statement_timeout),
+            &millis(self.lock_timeout),
+            &millis(self.idle_in_transaction_timeout),
+            "15",
+            "5",
+            "3",
+            "off",
+            if self.generic_plans { "force_generic_plan" } else { "force_custom_plan" },
+            "'UTC'",
+        ];
+        let mut sql: String = FIXED_SETTINGS
+            .iter()
+            .zip(values)
+            .map(|(name, value)| format!("set {name} = {value}; "))
+            .collect();
+        if self.generic_plans {
+            sql += "set enable_seqscan = off; set enable_bitmapscan = off; \
+                    set enable_hashjoin = off; set enable_mergejoin = off; ";
+        }
+        sql + "select set_config('synchronous_commit', 'on', false) where current_setting('synchronous_commit') = 'off'"
+    }
+}

@@ -1,0 +1,89 @@
+//! `hooksctl doctor` and the overview say why ingest cannot store events, although the database accepts no writes.
+
+use crate::full_relay::FullRelay;
+use crate::relay::{ADMIN, TIMEOUT};
+use hooks_testkit::db::TestDb;
+use hooks_testkit::pg::{Cluster, Options};
+use hooks_testkit::until;
+use serde_json::json;
+
+/// Runs the statements `cause` and then `cure`. A webhook arrives in between, if `sends`.
+async fn assert_reported(cause: &[&str], cure: &[&str], sends: bool, problem: &str, words: &str) {
+    let cluster = Cluster::start(Options::default()).await;
+    let sources = "  shop: {verifier: generic_api_key, secret: KEY}\n";
+    let relay = FullRelay::start_on(TestDb::on(&cluster).await, sources, &str::to_owned).await;
+    let admin = relay.db.client().await;
+    admin.batch_execute("set default_transaction_read_only = off").await.expect("set");
+    for statement in cause {
+        admin.batch_execute(statement).await.expect(statement);
+    }
+    if sends {
+        assert_eq!(relay.post("shop", &[], b"not held").await.status, 503);
+    }
+    let wait_for_problems = async |expected| {
+        until(TIMEOUT, &format!("the overview to have {expected}"), async || {
+            let overview = relay.get(ADMIN, "/api/overview").await;
+            if overview.json()["store_problems"] == expected { Ok(()) } else { Err(overview.text()) }
+        })
+        .await;
+    };
+    wait_for_problems(json!([problem])).await;
+    let page = relay.get(ADMIN, "/").await.text();
+    assert!(page.contains(&format!("Cannot store events: {words}")), "{page}");
+    // Without access to the database, doctor has only ingest's word for it.
+    for output in
+        [relay.ctl_on_database(&["doctor", "--json"]).await, relay.ctl_with(&["doctor", "--json"], &[]).await]
+    {
+        let mentions = output.stdout.matches(&format!("ingest cannot store events: {words}")).count();
+        assert_eq!((output.code(), mentions), (1, 1), "{output:?}");
+    }
+    for statement in cure {
+        admin.batch_execute(statement).await.expect(statement);
+    }
+    wait_for_problems(json!([])).await;
+    let doctor = relay.ctl_on_database(&["doctor"]).await;
+    assert!(!doctor.stdout.contains("cannot store"), "{doctor:?}");
+    relay.store("shop", &[], b"after").await;
+}
+
+const RELOAD: &str = "select pg_reload_conf()";
+
+/// The container suite does this with a real disk.
+#[tokio::test]
+async fn full_disk_is_reported_until_there_is_room() {
+    let fill = "create function public.no_room() returns trigger language plpgsql as $$ begin raise disk_full; end $$;
+        create trigger no_room before insert on events for each row execute function public.no_room()";
+    assert_reported(
+        &[fill],
+        &["drop trigger no_room on events"],
+        true,
+        "disk_full",
+        "the database's disk is full",
+    )
+    .await;
+}
+
+#[tokio::test]
+async fn read_only_primary_is_reported_before_a_webhook_arrives() {
+    let cause = ["alter system set default_transaction_read_only = on", RELOAD];
+    let cure = ["alter system reset default_transaction_read_only", RELOAD];
+    assert_reported(&cause, &cure, false, "read_only", "the database is read-only").await;
+}
+
+#[tokio::test]
+async fn missing_synchronous_standby_is_reported_before_a_webhook_arrives() {
+    let cause = ["alter system set synchronous_standby_names = '*'", RELOAD];
+    let cure = ["alter system reset synchronous_standby_names", RELOAD];
+    assert_reported(&cause, &cure, false, "no_standby", "commits wait for a synchronous standby").await;
+}
+
+#[tokio::test]
+async fn role_that_cannot_store_events_cannot_report_a_problem() {
+    let db = TestDb::create().await;
+    let claim = "set application_name = 'hooks-ingest cannot store: disk_full'";
+    for (role, expected) in [("subscribe", 0), ("ingest", 1)] {
+        let client = db.client_for(role).await;
+        client.batch_execute(claim).await.expect("set");
+        assert_eq!(db.query("select from store_problems", &[]).await.len(), expected, "{role}");
+    }
+}
