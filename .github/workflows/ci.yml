@@ -26,7 +26,7 @@ jobs:
         include:
           - steps: format workflows dependencies lint
           - steps: tests
-          - steps: programs guides destinations sources download bench release
+          - steps: programs guides destinations sources failover download bench release
           - steps: browser api clients
           - steps: containers
     steps:
