@@ -117,10 +117,6 @@ class Node {
     this.signal("SIGSTOP");
   }
 
-  thaw() {
-    this.signal("SIGCONT");
-  }
-
   kill() {
     // Otherwise one process could react to the end of another.
     this.freeze();

@@ -7,8 +7,8 @@ import { startCluster } from "./cluster.mjs";
 import { SOURCE, startRelay } from "./services.mjs";
 import { isAccepted, startTraffic } from "./traffic.mjs";
 
-/** Milliseconds. Only a failing run waits this long. */
-const PATIENCE = 60_000;
+/** Milliseconds. Longer than the lease of a delivery whose claim was lost in the failover. */
+const PATIENCE = 120_000;
 const LOGS = ["etcd", "node-a", "node-b", "ingest-1", "ingest-2", "push-worker"];
 
 const began = Date.now();
@@ -55,8 +55,8 @@ function firstAccepted({ ingests, traffic }, from) {
   return ingests.map((ingest) => Math.min(...accepted.filter((webhook) => webhook.ingest === ingest).map(({ endedAt }) => endedAt)));
 }
 
-/** Takes the leader down with `fail`. Once ingest works with the other node, `repair` brings it back as the standby. */
-async function failOver(relay, name, { leader, standby, fail, repair }) {
+/** Takes the leader down with `fail`, and waits until ingest works with the other node. */
+async function failOver(relay, name, { leader, standby, fail }) {
   const accepts = (from) => firstAccepted(relay, from).every(Number.isFinite);
   const now = Date.now();
   await until("both ingest processes to accept webhooks", () => accepts(now));
@@ -69,12 +69,8 @@ async function failOver(relay, name, { leader, standby, fail, repair }) {
   progress(`${name}: ${standby.name} accepts writes`);
   check(await eventually(() => accepts(outage.from)), `${name}: an ingest process accepted nothing while ${leader.name} was down`);
 
-  await repair();
-  await Promise.all([
-    standby.untilFollowedBy(leader).then(() => progress(`${name}: ${leader.name} is the synchronous standby`)),
-    // `checkOutage` reports missing events.
-    eventually(async () => (await recoveries(standby, outage)).length >= relay.ingests.length),
-  ]);
+  // `checkOutage` reports missing events.
+  await eventually(async () => (await recoveries(standby, outage)).length >= relay.ingests.length);
   return outage;
 }
 
@@ -129,11 +125,12 @@ async function main() {
   const relay = { ingests, traffic: startTraffic(ingests) };
   await destination.untilAccepted("/", 20);
 
-  // In this order, the frozen node is the first host of the URL, where it delays new connections most.
-  const outages = [
-    await failOver(relay, "kill", { leader: b, standby: a, fail: () => b.kill(), repair: () => b.restart() }),
-    await failOver(relay, "freeze", { leader: a, standby: b, fail: () => a.freeze(), repair: () => a.thaw() }),
-  ];
+  const outages = [await failOver(relay, "kill", { leader: b, standby: a, fail: () => b.kill() })];
+  await b.restart();
+  await a.untilFollowedBy(b);
+  // The frozen node is the first host of the URL, where it delays new connections most. It stays frozen, so that the
+  // push-worker has to leave it too.
+  outages.push(await failOver(relay, "freeze", { leader: a, standby: b, fail: () => a.freeze() }));
   await relay.traffic.stop();
 
   await checkWebhooks(relay.traffic.webhooks, b, destination);
