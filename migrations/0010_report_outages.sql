@@ -3,12 +3,12 @@
 insert into hooks_relay.schema_versions (version, oldest_build) values (10, 9);
 
 -- Why ingest cannot store events now. A server in that state may accept no writes, so each process puts the cause into the
--- name of a session. Only roles that may store events count.
+-- name of a session. Only ingest's role counts.
 create view hooks_relay.store_problems as
 select distinct split_part(application_name, ': ', 2) as problem
 from pg_stat_activity
 where datname = current_database() and application_name like 'hooks-ingest cannot store: %'
-    and has_table_privilege(usesysid, 'hooks_relay.events', 'insert');
+    and has_function_privilege(usesysid, 'hooks_relay.report_outage(text, jsonb, text)', 'execute');
 
 -- Stores the event `ingest.recovered`, unless an earlier call has stored this id.
 create function hooks_relay.report_outage(event_id text, data jsonb, public_url text) returns void

@@ -71,9 +71,9 @@ impl StoreProblem {
         self.words().0
     }
 
-    /// What an operator can do, as a sentence.
-    pub fn advice(self) -> &'static str {
-        self.words().1
+    /// What an operator can do, in sentences.
+    pub fn advice(self) -> String {
+        format!("{} Do not restart ingest: it holds webhooks in memory.", self.words().1)
     }
 
     fn words(self) -> (&'static str, &'static str) {
@@ -93,7 +93,7 @@ impl StoreProblem {
             ),
             Self::NoStandby => (
                 "commits wait for a synchronous standby",
-                "Start the standby, or remove it from synchronous_standby_names.",
+                "Start the standby. If you remove it from synchronous_standby_names instead, a failover can lose accepted events.",
             ),
             Self::DiskFull => ("the database's disk is full", "Enlarge the disk, or free some of it."),
             Self::Exhausted => (

@@ -176,7 +176,9 @@ async fn serve<R: Running>(
                 continue;
             }
         };
-        match running.reload(&config).await {
+        // A reload may wait for a database that does not respond.
+        let Some(reloaded) = stopping.run_until_cancelled(running.reload(&config)).await else { break };
+        match reloaded {
             Ok(Reloaded::InPlace) => {
                 running.skeleton().instance.reconfigured(&config.hash);
                 log::info!(config_hash = config.hash; "configuration read again");

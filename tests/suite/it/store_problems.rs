@@ -4,14 +4,18 @@ use crate::full_relay::FullRelay;
 use crate::relay::{ADMIN, TIMEOUT};
 use hooks_testkit::db::TestDb;
 use hooks_testkit::pg::{Cluster, Options};
-use hooks_testkit::until;
+use hooks_testkit::{port, until};
 use serde_json::json;
+use std::time::Duration;
 
 /// Runs the statements `cause` and then `cure`. A webhook arrives in between, if `sends`.
 async fn assert_reported(cause: &[&str], cure: &[&str], sends: bool, problem: &str, words: &str) {
     let cluster = Cluster::start(Options::default()).await;
     let sources = "  shop: {verifier: generic_api_key, secret: KEY}\n";
-    let relay = FullRelay::start_on(TestDb::on(&cluster).await, sources, &str::to_owned).await;
+    // The URL has a second host, which is down.
+    let hosts = format!("{},127.0.0.1:{}", cluster.address(), port::free());
+    let route = |url: &str| url.replace(&cluster.address().to_string(), &hosts);
+    let relay = FullRelay::start_on(TestDb::on(&cluster).await, sources, &route).await;
     let admin = relay.db.client().await;
     admin.batch_execute("set default_transaction_read_only = off").await.expect("set");
     for statement in cause {
@@ -28,6 +32,17 @@ async fn assert_reported(cause: &[&str], cure: &[&str], sends: bool, problem: &s
         .await;
     };
     wait_for_problems(json!([problem])).await;
+    if !sends {
+        // Sign-ins are writes that anybody can cause. They must not use up the inspector's connections.
+        let attempt = json!({"email": "nobody@example.com", "password": "a wrong password"});
+        let sign_in = async || relay.call(ADMIN, "POST", "/api/auth/login", attempt.clone()).await.text();
+        let is_explained = async || {
+            tokio::time::timeout(Duration::from_secs(5), sign_in())
+                .await
+                .is_ok_and(|text| text.contains(words))
+        };
+        until(TIMEOUT, "sign-ins to be rejected with the cause", is_explained).await;
+    }
     let page = relay.get(ADMIN, "/").await.text();
     assert!(page.contains(&format!("Cannot store events: {words}")), "{page}");
     // Without access to the database, doctor has only ingest's word for it.
@@ -61,6 +76,13 @@ async fn full_disk_is_reported_until_there_is_room() {
         "the database's disk is full",
     )
     .await;
+}
+
+#[tokio::test]
+async fn missing_right_is_reported() {
+    let (cause, cure) =
+        ("revoke insert on events from hooks_ingest", "grant insert on events to hooks_ingest");
+    assert_reported(&[cause], &[cure], true, "rejected", "the database rejects the statements").await;
 }
 
 #[tokio::test]

@@ -2,7 +2,7 @@
 //! so the heads stay locked only briefly.
 
 use super::Job;
-use super::batch::Columns;
+use super::batch::{Columns, begin};
 use crate::event::NewEvent;
 use crate::store;
 use futures_util::join;
@@ -25,9 +25,10 @@ pub async fn burst(connection: &Connection, jobs: &[Job]) -> Result<Option<Vec<S
     let columns = Columns::new(jobs);
     let heads: &[&(dyn tokio_postgres::types::ToSql + Sync)] = &[&columns.sources];
     let parameters = columns.parameters();
+    let begin = begin(jobs);
     // Each future sends its message when first polled, and `join!` polls them in this order.
     let (begun, locked, appended, committed) = join!(
-        connection.batch_execute("begin"),
+        connection.batch_execute(&begin),
         connection.query(&lock, heads),
         connection.query(&append, &parameters),
         connection.batch_execute("commit"),

@@ -4,6 +4,7 @@
 //! could miss them while the commit of a lost connection is still being flushed. Sending again waits for that commit on the
 //! heads' locks, and then finds the rows.
 
+use super::batch::{OPTIONS, sending_time};
 use super::burst::{self, Stored, burst};
 use super::direct::Direct;
 use super::{Job, LaneSettings, StoreOutcome};
@@ -12,8 +13,7 @@ use crate::outage::Fate;
 use crate::store::{self, partitions};
 use hooks_core::backoff::Reconnect;
 use hooks_core::db::{
-    Connection, ConnectionOptions, Failure, IDLE_LIMIT, ReconnectingConnection, StoreError, describe,
-    failure_kind,
+    Connection, Failure, IDLE_LIMIT, ReconnectingConnection, StoreError, describe, failure_kind,
 };
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -24,8 +24,6 @@ use tokio_postgres::Error;
 const MAX_REPAIRS: usize = 4;
 /// The longest time from the start of one failed attempt to the next. Ingest notices this soon that the database is back.
 const MAX_PAUSE: Duration = Duration::from_secs(1);
-/// A batch gets one more second for this many bytes, so that the largest bodies also pass a slow network.
-const BYTES_PER_SECOND: usize = 1 << 20;
 
 pub struct Committer {
     number: usize,
@@ -38,11 +36,9 @@ pub struct Committer {
 
 impl Committer {
     pub fn new(number: usize, settings: LaneSettings) -> Self {
-        let options =
-            ConnectionOptions { generic_plans: true, ..ConnectionOptions::service("hooks-ingest lane") };
         Self {
             number,
-            database: ReconnectingConnection::new(settings.target.clone(), options),
+            database: ReconnectingConnection::new(settings.target.clone(), OPTIONS),
             settings,
             direct: Direct::default(),
             pause: Reconnect::default(),
@@ -104,7 +100,11 @@ impl Committer {
         };
         match trying.await {
             Ok(()) => self.succeeded(),
-            Err(error) => self.failed(error).await,
+            Err(error) => {
+                self.failed(error).await;
+                // Some failures cause no pause, and no event waits for this one.
+                tokio::time::sleep_until((self.used + MAX_PAUSE / 4).into()).await;
+            }
         }
     }
 
@@ -145,8 +145,7 @@ impl Committer {
         connection: &Arc<Connection>,
         jobs: &[Job],
     ) -> Result<Vec<Stored>, StoreError> {
-        let bytes: usize = jobs.iter().map(|job| job.event.size()).sum();
-        let _sending = connection.allow_extra(Duration::from_secs((bytes / BYTES_PER_SECOND) as u64));
+        let _sending = connection.allow_extra(sending_time(jobs));
         for _ in 0..=MAX_REPAIRS {
             let started = Instant::now();
             let stored = self.send(connection, jobs).await?;

@@ -1,7 +1,7 @@
 //! Stores a batch with a single statement, if it contains nothing unusual. See `append_once.sql`.
 
 use super::Job;
-use super::batch::Columns;
+use super::batch::{Columns, begin};
 use super::burst::Stored;
 use crate::store;
 use futures_util::join;
@@ -58,7 +58,9 @@ impl Direct {
         let parameters = columns.parameters();
         let rows = match self.overtaken_at.is_some_and(|at| at.elapsed() < LOCK_FOR) {
             false => connection.query(&prepared.statement, &parameters).await?,
-            true => locked(connection, &prepared.statement, &columns.sources, &parameters).await?,
+            true => {
+                locked(connection, &begin(jobs), &prepared.statement, &columns.sources, &parameters).await?
+            }
         };
         if rows.iter().any(|row| row.get::<_, Option<i64>>("before").is_none()) {
             self.overtaken_at = Some(Instant::now());
@@ -75,6 +77,7 @@ impl Direct {
 /// once, as a burst does.
 async fn locked(
     connection: &Connection,
+    begin: &str,
     statement: &Statement,
     sources: &[&str],
     parameters: &[&(dyn ToSql + Sync)],
@@ -82,7 +85,7 @@ async fn locked(
     let lock = connection.statement(store::LOCK_HEADS).await?;
     let heads: &[&(dyn ToSql + Sync)] = &[&sources];
     let (begun, locked, rows, committed) = join!(
-        connection.batch_execute("begin"),
+        connection.batch_execute(begin),
         connection.query(&lock, heads),
         connection.query(statement, parameters),
         connection.batch_execute("commit"),

@@ -12,6 +12,10 @@ use std::time::Instant;
 use time::OffsetDateTime;
 use tokio::sync::oneshot;
 
+/// The buffer in which a body arrived can be twice as large as the body, so a held one is copied. Above this size, the
+/// unused part of the buffer takes no memory, and the copy would.
+const MAX_COPIED_BYTES: usize = 256 << 10;
+
 /// The result of storing an event.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum StoreOutcome {
@@ -99,8 +103,9 @@ impl Job {
     /// Makes the job use only the memory that [`NewEvent::size`] says, and counts all of it against the budget.
     pub fn begin_holding(&mut self) {
         if self.held_seconds.replace(0).is_none() {
-            // The buffer in which the body arrived can be twice as large.
-            self.event.body = Bytes::copy_from_slice(&self.event.body);
+            if self.event.body.len() <= MAX_COPIED_BYTES {
+                self.event.body = Bytes::copy_from_slice(&self.event.body);
+            }
             self.memory.resize(self.event.size() as u64);
         }
     }

@@ -116,7 +116,10 @@ impl Outages {
         if problem != StoreProblem::Locked {
             state.failing_since.get_or_insert(at);
         }
-        if let Some(outage) = state.open.as_mut().filter(|outage| outage.problem == StoreProblem::Slow) {
+        // These two are often only the first sign of another cause.
+        let is_vague =
+            |outage: &&mut Outage| matches!(outage.problem, StoreProblem::Slow | StoreProblem::Locked);
+        if let Some(outage) = state.open.as_mut().filter(is_vague) {
             outage.problem = problem;
         }
         state.is_doubted = false;
@@ -162,6 +165,13 @@ impl Outages {
         if let Some(arrived_at) = arrived_at {
             outage.count(source, arrived_at, fate);
             self.0.metrics.outage_webhooks.get_or_create(&OutcomeLabel { outcome: fate.label() }).inc();
+        }
+    }
+
+    /// A webhook got 503 before it could be verified. This counts only during an outage, which is then the likely cause.
+    pub fn turned_away(&self, source: &Arc<str>) {
+        if self.is_open() || self.0.state.lock().failing_since.is_some() {
+            self.count(source, Instant::now(), Some(self.0.clock.now()), Fate::NotHeld);
         }
     }
 
@@ -220,9 +230,7 @@ fn problem(error: &StoreError) -> StoreProblem {
     match (error, error.failure()) {
         (StoreError::Connect(error), _) if error.is_login_rejected() => StoreProblem::LoginRejected,
         (StoreError::Connect(error), _) if error.is_read_only() => StoreProblem::ReadOnly,
-        (StoreError::Connect(error), _)
-            if error.codes().any(|code| *code == SqlState::TOO_MANY_CONNECTIONS) =>
-        {
+        (StoreError::Connect(error), _) if error.has_code(&SqlState::TOO_MANY_CONNECTIONS) => {
             StoreProblem::Exhausted
         }
         (StoreError::Query(error), _) if error.code() == Some(&SqlState::DISK_FULL) => StoreProblem::DiskFull,

@@ -8,7 +8,7 @@ use crate::store;
 use hooks_api::overview::StoreProblem;
 use hooks_core::admin::Readiness;
 use hooks_core::config::SYSTEM_SOURCE;
-use hooks_core::db::{self, ConnectionOptions, Pool, ReconnectingConnection, StoreError, Target};
+use hooks_core::db::{self, Connection, ConnectionOptions, Pool, StoreError, Target};
 use hooks_core::ids;
 use std::time::Duration;
 use tokio::time::sleep;
@@ -53,7 +53,7 @@ impl Reporter {
                 .metrics
                 .outage_seconds
                 .set(status.as_ref().map_or(0, |status| status.lasted.as_secs().max(1) as i64));
-            let text = |status: &Status| format!("{} ({})", status.problem.reason(), status.detail);
+            let text = |status: &Status| format!("{}: {}", status.problem.reason(), status.detail);
             let (total, partial) =
                 (status.as_ref().filter(|s| s.is_total), status.as_ref().filter(|s| !s.is_total));
             match total {
@@ -71,24 +71,32 @@ impl Reporter {
     /// A server that is full, read-only or without its standby takes no row, but still lists its sessions. The view
     /// `store_problems` reads the names.
     async fn name_session(&self) {
-        let mut database =
-            ReconnectingConnection::new(self.direct.clone(), ConnectionOptions::service("hooks-ingest"));
+        let mut session = None;
         loop {
-            match self.outages.status().map(|status| status.problem) {
-                None | Some(StoreProblem::Unreachable | StoreProblem::LoginRejected) => database.close(),
+            session = match self.outages.status().map(|status| status.problem) {
+                None | Some(StoreProblem::Unreachable | StoreProblem::LoginRejected) => None,
                 Some(problem) => {
-                    let naming = async {
-                        Ok::<_, StoreError>(
-                            database.connection().await?.run(store::NAME_SESSION, &[&problem]).await?,
-                        )
-                    };
-                    if let Err(error) = naming.await {
-                        log::debug!("cannot report the outage in the database: {error}");
-                    }
+                    let named = self.name(session, problem).await;
+                    named
+                        .inspect_err(|error| log::debug!("cannot report the outage in the database: {error}"))
+                        .ok()
                 }
-            }
+            };
             sleep(2 * EVERY).await;
         }
+    }
+
+    async fn name(
+        &self,
+        session: Option<Connection>,
+        problem: StoreProblem,
+    ) -> Result<Connection, StoreError> {
+        let session = match session {
+            Some(open) => open,
+            None => db::connect_to_report(&self.direct, &ConnectionOptions::service("hooks-ingest")).await?,
+        };
+        session.run(store::NAME_SESSION, &[&problem]).await?;
+        Ok(session)
     }
 
     async fn announce_all(&self, shutdown: &CancellationToken) {

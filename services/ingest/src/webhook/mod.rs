@@ -39,8 +39,19 @@ pub async fn ingest(request: HttpRequest, payload: Payload, ingest: Data<Ingest>
     let tap = request.conn_data::<TapHandle>().cloned();
     let raw = head::take(&request);
     let result = match ingest.sources.find(name) {
+        // Anybody can choose the name, so it is not kept.
+        Err(error @ IngestError::SourcesNotLoaded) => {
+            ingest.outages.turned_away(&Arc::from("managed sources"));
+            Err(error)
+        }
         Err(error) => Err(error),
-        Ok(source) => ingest.handle(&request, payload, &source, raw.as_deref(), tap).await,
+        Ok(source) => {
+            let result = ingest.handle(&request, payload, &source, raw.as_deref(), tap).await;
+            if let Err(IngestError::NoCapacity) = result {
+                ingest.outages.turned_away(&source.name);
+            }
+            result
+        }
     };
     ingest.respond(&request, name, raw.as_deref(), result)
 }

@@ -235,6 +235,20 @@ async fn full_budget_drops_the_newest_of_the_source_that_holds_most() {
     assert_eq!(ids(&outage.stage.db, "other").await, ["a", "b"]);
 }
 
+#[tokio::test]
+async fn webhook_for_which_no_memory_is_left_counts_as_lost() {
+    let outage = Outage::prepare("byte_budget: 1MiB").await;
+    outage.begin().await;
+    for body in [vec![b'a'; 400_000], vec![b'b'; 800_000]] {
+        // Ingest may close the connection before the body is sent.
+        let mut connection = RawConnection::connect(outage.stage.address).await;
+        let _ = connection.send(&post("hub", &hub("large", &body), &body)).await;
+        let _ = connection.recv().await;
+    }
+    outage.wait_for_outcome("not_held", 1).await;
+    assert_eq!(counts(&outage.end().await), [1, 0, 1].map(Some));
+}
+
 /// A late duplicate from GitHub usually requests a redelivery.
 #[tokio::test]
 async fn retry_that_another_process_has_stored_is_recognised_and_not_redelivered() {

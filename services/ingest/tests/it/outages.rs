@@ -9,7 +9,7 @@ use hooks_testkit::db::TestDb;
 use hooks_testkit::gate::Gate;
 use hooks_testkit::http::{RawResponse, exchange, get};
 use hooks_testkit::pg::{Cluster, Options, StopMode};
-use hooks_testkit::proxy::{At, Proxy};
+use hooks_testkit::proxy::{At, Direction, Proxy};
 use hooks_testkit::until;
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
@@ -308,4 +308,15 @@ async fn frozen_server_ends_a_short_statement_and_a_long_one_has_no_limit() {
     until(TIMEOUT, "the session to end", async || observer.query(open, &[]).await.expect("rows").is_empty())
         .await;
     assert!(!cluster.log().contains("cancel"), "{}", cluster.log());
+}
+
+/// Sending it takes longer than a response may, and longer than a transaction may be idle.
+#[tokio::test]
+async fn large_body_passes_a_slow_network() {
+    let (stage, proxy) = behind_a_proxy().await;
+    // The proxy forwards at most 64 KiB at a time.
+    proxy.delay(|direction| Duration::from_millis(if direction == Direction::ToServer { 30 } else { 0 }));
+    let body = vec![b'x'; 24 << 20];
+    assert_eq!(stage.post("hub", &hub("large", &body), &body).await.status, 503);
+    until(TIMEOUT, "the held event", async || stage.count("hub").await == 1).await;
 }

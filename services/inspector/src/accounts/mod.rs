@@ -88,12 +88,15 @@ pub async fn again(state: &State, caller: &Caller) -> Result<Option<Caller>, Err
 async fn by_token(state: &State, incoming: &Incoming, text: &str) -> Result<Caller, Error> {
     let db = state.connection().await?;
     let Some((row, ended)) = store::tokens::find(&db, &token::hash(text)).await? else {
+        state.pool.expect_commits()?;
         return Err(rejected_tokens::unknown(&db, &incoming.origin).await?);
     };
     if let Some(reason) = ended {
+        state.pool.expect_commits()?;
         return Err(rejected_tokens::ended(&db, &incoming.origin, row, &reason).await?);
     }
     let Some(rights) = store::tokens::rights(&db, row.id).await? else {
+        state.pool.expect_commits()?;
         return Err(rejected_tokens::ended(&db, &incoming.origin, row, "owner_deactivated").await?);
     };
     let user = match row.owner_user_id {

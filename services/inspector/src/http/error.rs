@@ -1,5 +1,6 @@
 //! Errors that clients can receive, with their status, code and message.
 
+use hooks_api::overview::StoreProblem;
 use hooks_api::{ErrorCode, FieldError};
 use hooks_core::db::{Failure, StoreError};
 
@@ -45,6 +46,8 @@ pub enum Error {
 
     #[error("the database is unavailable; retry in a few seconds")]
     Unavailable,
+    #[error("nothing can be changed now, and nobody can sign in: {}", .0.reason())]
+    NoWrites(StoreProblem),
     #[error("{0}; retry in a few seconds")]
     ScriptsUnavailable(String),
     #[error("internal error; the server log has details under this request id")]
@@ -85,7 +88,7 @@ impl Error {
             Error::RateLimited(_) => 429,
             Error::Internal => 500,
 
-            Error::Unavailable | Error::ScriptsUnavailable(_) => 503,
+            Error::Unavailable | Error::NoWrites(_) | Error::ScriptsUnavailable(_) => 503,
         }
     }
 
@@ -111,7 +114,7 @@ impl Error {
             Error::RateLimited(_) => ErrorCode::RateLimited,
             Error::Internal => ErrorCode::Internal,
 
-            Error::Unavailable | Error::ScriptsUnavailable(_) => ErrorCode::Unavailable,
+            Error::Unavailable | Error::NoWrites(_) | Error::ScriptsUnavailable(_) => ErrorCode::Unavailable,
         }
     }
 }
@@ -132,6 +135,8 @@ impl From<StoreError> for Error {
     /// Database errors are logged and never shown to clients.
     fn from(error: StoreError) -> Self {
         match error.failure() {
+            _ if matches!(error, StoreError::NoStandby) => Error::NoWrites(StoreProblem::NoStandby),
+            Failure::ReadOnly => Error::NoWrites(StoreProblem::ReadOnly),
             Failure::BadValue => {
                 log::info!("the database rejected a value: {error}");
                 Error::invalid("the request contains a value that cannot be stored")

@@ -154,6 +154,7 @@ async fn admit(
     }
     let body = read(payload, route.max_body_bytes, state.body_time).await?;
     if route.method.changes() {
+        state.pool.expect_commits()?;
         let form =
             is_type(incoming.header("content-type").unwrap_or_default(), "application/x-www-form-urlencoded");
         let field = form.then(|| Pairs::parse(&String::from_utf8_lossy(&body)));
@@ -299,7 +300,9 @@ fn reject(incoming: &Incoming, caller: &Caller, error: Error) -> HttpResponse {
         Error::Unauthorized => response = response.with("WWW-Authenticate", "Bearer"),
         Error::MethodNotAllowed(allow) => response = response.with("Allow", allow),
         Error::RateLimited(seconds) => response = response.with("Retry-After", seconds.to_string()),
-        Error::Unavailable | Error::ScriptsUnavailable(_) => response = response.with("Retry-After", "2"),
+        Error::Unavailable | Error::NoWrites(_) | Error::ScriptsUnavailable(_) => {
+            response = response.with("Retry-After", "2")
+        }
         _ => {}
     }
     let mut response = finish(incoming, response);

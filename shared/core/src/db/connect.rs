@@ -1,6 +1,7 @@
 //! Finds the server that works, and opens a connection to it. Each host and each of its addresses gets its own time limit,
 //! for the socket, TLS, the login and the session's settings together (ADR 27).
 
+use super::connection::Access;
 use super::hosts::Server;
 use super::silence::Watchdog;
 use super::url::Role;
@@ -24,7 +25,19 @@ pub type Notifications = mpsc::UnboundedReceiver<String>;
 /// # Errors
 /// If no host accepts the connection in time, or has the right role. The error has the reason for each.
 pub async fn connect(target: &Target, options: &ConnectionOptions) -> Result<Connection, ConnectError> {
-    Ok(search(target, options).await?.0)
+    Ok(search(target, options, false).await?.0)
+}
+
+/// Like [`connect`], but also accepts a read-only primary among several hosts, if none accepts writes. Only for callers
+/// that report this state, and connect again soon: another host may be about to take over.
+///
+/// # Errors
+/// As [`connect`].
+pub async fn connect_to_report(
+    target: &Target,
+    options: &ConnectionOptions,
+) -> Result<Connection, ConnectError> {
+    Ok(search(target, options, true).await?.0)
 }
 
 /// Opens a connection that listens on [`CHANNEL`].
@@ -35,7 +48,7 @@ pub async fn connect_and_listen(
     target: &Target,
     options: &ConnectionOptions,
 ) -> Result<(Connection, Notifications), super::StoreError> {
-    let (connection, notifications) = search(target, options).await?;
+    let (connection, notifications) = search(target, options, false).await?;
     connection.batch_execute(&format!("listen {CHANNEL}")).await?;
     Ok((connection, notifications))
 }
@@ -43,6 +56,7 @@ pub async fn connect_and_listen(
 async fn search(
     target: &Target,
     options: &ConnectionOptions,
+    accepts_read_only_primary: bool,
 ) -> Result<(Connection, Notifications), ConnectError> {
     let (hosts, limit) = (&target.hosts, target.connect_timeout);
     let (mut failures, mut read_only) = (Vec::new(), None);
@@ -59,8 +73,11 @@ async fn search(
                 }
                 Ok(Ok(_)) if target.role == Role::Standby => HostError::NotStandby,
                 Ok(Ok(opened)) => {
-                    read_only = Some(opened).filter(|_| target.role == Role::PreferPrimary);
-                    HostError::ReadOnly
+                    let is_standby = opened.0.access == Access::Standby;
+                    if target.role == Role::PreferPrimary || accepts_read_only_primary && !is_standby {
+                        read_only = Some(opened);
+                    }
+                    if is_standby { HostError::Standby } else { HostError::ReadOnly }
                 }
                 Ok(Err(error)) => HostError::Rejected(error),
                 Err(_) => {
@@ -114,17 +131,22 @@ async fn open(
             () = linger => {}
         }
     });
-    let is_read_only = is_read_only(&client, &options.settings()).await?;
+    let access = access(&client, &options.settings()).await?;
     let watchdog = Watchdog::new(target, server, options, task.abort_handle(), in_use);
-    Ok((Connection::new(client, watchdog, is_read_only), notifications))
+    Ok((Connection::new(client, watchdog, access), notifications))
 }
 
-/// Asks whether the server is read-only. Runs the statements `before` in the same round trip.
-pub(super) async fn is_read_only(client: &Client, before: &str) -> Result<bool, Error> {
-    let messages = client.simple_query(&format!("{before}; show transaction_read_only")).await?;
-    let last_value = messages.iter().rev().find_map(|message| match message {
-        SimpleQueryMessage::Row(row) => row.try_get(0).ok().flatten(),
+/// Asks what the server allows. Runs the statements `before` in the same round trip.
+pub(super) async fn access(client: &Client, before: &str) -> Result<Access, Error> {
+    let asked = "select pg_catalog.pg_is_in_recovery(), pg_catalog.current_setting('transaction_read_only')";
+    let messages = client.simple_query(&format!("{before}; {asked}")).await?;
+    let last_row = messages.iter().rev().find_map(|message| match message {
+        SimpleQueryMessage::Row(row) => Some([0, 1].map(|column| row.try_get(column).ok().flatten())),
         _ => None,
     });
-    Ok(last_value == Some("on"))
+    Ok(match last_row {
+        Some([Some("t"), _]) => Access::Standby,
+        Some([_, Some("on")]) => Access::ReadOnly,
+        _ => Access::Writable,
+    })
 }

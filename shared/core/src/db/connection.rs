@@ -19,7 +19,17 @@ pub struct Connection {
     pub(super) watchdog: Watchdog,
     statements: Mutex<HashMap<Cow<'static, str>, Statement>>,
     broken: AtomicBool,
-    is_read_only: bool,
+    /// As it was when the connection was opened.
+    pub(super) access: Access,
+}
+
+/// What a server allows.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Access {
+    Writable,
+    /// A primary with `default_transaction_read_only`.
+    ReadOnly,
+    Standby,
 }
 
 impl std::fmt::Debug for Connection {
@@ -83,8 +93,8 @@ impl Connection {
 }
 
 impl Connection {
-    pub(super) fn new(client: Client, watchdog: Watchdog, is_read_only: bool) -> Self {
-        Self { client, watchdog, statements: Mutex::default(), broken: AtomicBool::new(false), is_read_only }
+    pub(super) fn new(client: Client, watchdog: Watchdog, access: Access) -> Self {
+        Self { client, watchdog, statements: Mutex::default(), broken: AtomicBool::new(false), access }
     }
 
     /// Returns the prepared statement. Prepares it on first use.
@@ -208,7 +218,7 @@ impl Connection {
 
     /// Whether the server was read-only when the connection was opened.
     pub fn is_read_only(&self) -> bool {
-        self.is_read_only
+        self.access != Access::Writable
     }
 
     /// For statements that raise `statement_timeout`, or whose parameters take long to send.

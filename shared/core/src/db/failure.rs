@@ -5,7 +5,7 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio_postgres::Error;
-use tokio_postgres::error::SqlState;
+use tokio_postgres::error::{DbError, SqlState};
 
 /// Why work in the database was not done.
 #[derive(Debug, thiserror::Error)]
@@ -17,6 +17,8 @@ pub enum StoreError {
     Busy,
     #[error("the server is read-only (a standby or a demoted primary)")]
     ReadOnly,
+    #[error("commits wait for a synchronous standby")]
+    NoStandby,
     #[error("{}", describe(.0))]
     Query(#[from] Error),
     #[error("the database did not respond in time")]
@@ -35,8 +37,10 @@ pub enum HostError {
     Silent(Duration),
     #[error("{}", describe(.0))]
     Rejected(Error),
-    #[error("the server is read-only (a standby or a demoted primary)")]
+    #[error("the server is read-only (default_transaction_read_only is on)")]
     ReadOnly,
+    #[error("the server is a standby")]
+    Standby,
     #[error("the server is not a standby")]
     NotStandby,
 }
@@ -52,23 +56,33 @@ impl ConnectError {
         Self(failures.into())
     }
 
-    /// The SQLSTATEs with which servers rejected the connection.
-    pub fn codes(&self) -> impl Iterator<Item = &SqlState> {
+    /// The errors with which servers rejected the connection.
+    fn rejections(&self) -> impl Iterator<Item = &DbError> {
         self.0.iter().filter_map(|(_, failure)| match failure {
-            HostError::Rejected(error) => error.code(),
+            HostError::Rejected(error) => error.as_db_error(),
             _ => None,
         })
     }
 
-    /// Whether a server has rejected the role, its password or the database. Waiting does not help then.
-    pub fn is_login_rejected(&self) -> bool {
-        let others = [SqlState::INVALID_CATALOG_NAME, SqlState::INSUFFICIENT_PRIVILEGE];
-        self.codes().any(|code| code.code().starts_with("28") || others.contains(code))
+    /// Whether a server rejected the connection with this SQLSTATE.
+    pub fn has_code(&self, code: &SqlState) -> bool {
+        self.rejections().any(|error| error.code() == code)
     }
 
-    /// Whether every host responds, but none accepts writes.
+    /// Whether a server has rejected the role, its password or the database. Waiting does not help then.
+    pub fn is_login_rejected(&self) -> bool {
+        self.rejections().any(|error| match error.code() {
+            &SqlState::INVALID_CATALOG_NAME | &SqlState::INSUFFICIENT_PRIVILEGE => true,
+            // PgBouncer has this one code for all its errors, so only its text can tell them apart.
+            &SqlState::PROTOCOL_VIOLATION => error.message().ends_with("authentication failed"),
+            code => code.code().starts_with("28"),
+        })
+    }
+
+    /// Whether the primary is read-only, or every host is a standby.
     pub fn is_read_only(&self) -> bool {
-        self.0.iter().all(|(_, failure)| matches!(failure, HostError::ReadOnly))
+        self.0.iter().any(|(_, failure)| matches!(failure, HostError::ReadOnly))
+            || self.0.iter().all(|(_, failure)| matches!(failure, HostError::Standby))
     }
 }
 

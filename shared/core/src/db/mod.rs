@@ -18,7 +18,7 @@ mod transaction;
 mod url;
 mod watch;
 
-pub use connect::{connect, connect_and_listen};
+pub use connect::{connect, connect_and_listen, connect_to_report};
 pub use connection::Connection;
 pub use failure::{ConnectError, Failure, HostError, StoreError, failure_kind};
 pub use listen::{Hint, ListenState, listen};

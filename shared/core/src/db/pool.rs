@@ -1,9 +1,9 @@
 //! A pool of connections. It does not reuse a connection whose server became read-only, or was promoted if the pool is one of
 //! standbys.
 
-use super::connect::is_read_only;
+use super::connect::access;
 use super::url::Role;
-use super::{ConnectError, Connection, ConnectionOptions, StoreError, Target, connect};
+use super::{ConnectError, Connection, ConnectionOptions, StoreError, Target, connect_to_report};
 use parking_lot::Mutex;
 use std::sync::Arc;
 use std::time::Duration;
@@ -21,6 +21,7 @@ const CHECK_LIMIT: Duration = Duration::from_secs(2);
 #[derive(Debug, Clone)]
 pub struct Pool {
     connections: bb8::Pool<Manager>,
+    target: Target,
     /// The error of the newest attempt to connect.
     failure: Arc<Mutex<Option<ConnectError>>>,
 }
@@ -33,8 +34,16 @@ impl Pool {
     pub async fn get(&self) -> Result<PooledConnection, StoreError> {
         self.connections.get_owned().await.map_err(|_| match &*self.failure.lock() {
             Some(error) => StoreError::Connect(error.clone()),
-            None => StoreError::Busy,
+            None => self.expect_commits().err().unwrap_or(StoreError::Busy),
         })
+    }
+
+    /// Call this before a write that anybody can cause. It would keep its connection for as long as commits wait.
+    ///
+    /// # Errors
+    /// If commits are waiting for a synchronous standby.
+    pub fn expect_commits(&self) -> Result<(), StoreError> {
+        if self.target.waits_for_standby() { Err(StoreError::NoStandby) } else { Ok(()) }
     }
 
     /// Like [`Self::get`].
@@ -70,7 +79,7 @@ impl bb8::ManageConnection for Manager {
     type Error = ();
 
     async fn connect(&self) -> Result<Connection, ()> {
-        let opened = connect(&self.target, &self.options).await;
+        let opened = connect_to_report(&self.target, &self.options).await;
         *self.failure.lock() = opened.as_ref().err().cloned();
         opened.map_err(drop)
     }
@@ -81,15 +90,15 @@ impl bb8::ManageConnection for Manager {
             return Err(());
         }
         let unchecked = Unchecked(connection);
-        let checked = timeout(CHECK_LIMIT, is_read_only(&connection.client, "")).await;
+        let checked = timeout(CHECK_LIMIT, access(&connection.client, "")).await;
         std::mem::forget(unchecked);
-        let is_read_only = checked.map_err(|_| connection.watchdog.give_up())?.map_err(drop)?;
+        let access = checked.map_err(|_| connection.watchdog.give_up())?.map_err(drop)?;
         // Another host may have taken over the role.
-        if is_read_only != connection.is_read_only() {
+        if access != connection.access {
             return Err(());
         }
         // The caller may still read. The next one gets a new connection, in case the name leads elsewhere by then.
-        if is_read_only && self.target.role != Role::Standby {
+        if connection.is_read_only() && self.target.role != Role::Standby {
             connection.mark_broken();
         }
         Ok(())
@@ -111,5 +120,5 @@ pub fn pool(target: &Target, options: ConnectionOptions, size: u32, wait: Durati
         // Otherwise periodic checks would use every session in turn, and none would be idle for long.
         .queue_strategy(bb8::QueueStrategy::Lifo)
         .build_unchecked(Manager { target: target.clone(), options, failure: Arc::clone(&failure) });
-    Pool { connections, failure }
+    Pool { connections, target: target.clone(), failure }
 }

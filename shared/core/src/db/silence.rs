@@ -139,7 +139,10 @@ impl Watchdog {
             }
             return;
         };
-        let mut deadline = Instant::now() + (limit + *self.extra.lock()).saturating_sub(PROBE_EVERY);
+        // While large parameters fill the network, a probe would be slow too.
+        let extra = *self.extra.lock();
+        sleep(extra).await;
+        let mut deadline = Instant::now() + limit.saturating_sub(PROBE_EVERY);
         loop {
             match self.target.probe(&self.server).await {
                 Probed::Silent => return,

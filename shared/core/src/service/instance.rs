@@ -72,10 +72,16 @@ impl Instance {
             let mut reports = self.applied.subscribe();
             while !shutdown.is_cancelled() {
                 let applied = reports.borrow_and_update().clone();
+                let began = tokio::time::Instant::now();
                 let stored = self.store(&pool, &applied, max_connections).await;
                 let stored =
                     stored.inspect_err(|error| log::debug!("cannot update service_instances: {error}"));
-                let pause = if stored.is_ok() { HEARTBEAT_INTERVAL } else { RETRY_INTERVAL };
+                // The row has the time at which its statement began. After a long wait for a standby, that is too old.
+                let pause = if stored.is_ok() {
+                    HEARTBEAT_INTERVAL.saturating_sub(began.elapsed())
+                } else {
+                    RETRY_INTERVAL
+                };
                 tokio::select! {
                     () = tokio::time::sleep(pause) => {}
                     _ = reports.changed() => {}

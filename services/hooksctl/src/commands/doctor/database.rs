@@ -13,7 +13,7 @@ use crate::output::{latency, rfc3339};
 use anyhow::Result;
 use hooks_core::Config;
 use hooks_core::config::Listen;
-use hooks_core::db::{Connection, ConnectionOptions, SchemaState, Target, check_schema, connect};
+use hooks_core::db::{Connection, ConnectionOptions, SchemaState, Target, check_schema, connect_to_report};
 use hooks_core::store_problems::store_problems;
 use std::time::{Duration, Instant};
 
@@ -35,7 +35,7 @@ pub async fn examine(config: Option<&Config>, args: &Args, report: &mut Report) 
         Err(error) => return report.add(Finding::bad("database", format!("{error:#}"))).map(|()| false),
     };
     let started = Instant::now();
-    let connection = match connect(&target, &ConnectionOptions::service("hooksctl doctor")).await {
+    let connection = match connect_to_report(&target, &ConnectionOptions::service("hooksctl doctor")).await {
         Ok(connection) => connection,
         Err(error) => {
             let detail = format!("{}: {error}", target.describe());

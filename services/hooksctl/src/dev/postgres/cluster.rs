@@ -278,7 +278,7 @@ impl Cluster {
         let target = Target::parse(&self.url_for(SUPERUSER, "postgres")?)?;
         match connect(&target, &ConnectionOptions::unhurried("hooksctl dev")).await {
             Ok(connection) => Ok(Some(connection)),
-            Err(error) if error.codes().any(|code| *code == SqlState::INVALID_PASSWORD) => {
+            Err(error) if error.has_code(&SqlState::INVALID_PASSWORD) => {
                 bail!(CommandError::failed(format!(
                     "the database in {} was made with other passwords than those in .hooks (was .hooks removed?); \
                  remove that folder to start afresh",

@@ -202,6 +202,10 @@ impl Status {
             .map(|process| {
                 let words = html! {
                     strong { (process.service) } " Not responding. Last seen " (when(process.seen_at)) "."
+                    @if process.service == "ingest" {
+                        " If it still runs, it cannot reach the database, and holds webhooks in memory. "
+                        code { "hooksctl doctor" } " says why."
+                    }
                 };
                 finding(Tone::Bad, words, details())
             })
