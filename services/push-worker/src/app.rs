@@ -1,18 +1,20 @@
 //! Assembles, starts and stops the service.
 
 use crate::APPLICATION;
-use crate::agenda::{self, Agenda};
-use crate::config::{WorkerConfig, keep_fixed_keys};
-use crate::connect::Connector;
+use crate::attempt::config::{WorkerConfig, keep_fixed_keys};
+use crate::attempt::connect::Connector;
+use crate::attempt::test_requests as testing;
+use crate::claim::claimer::{CLAIMS, Worker};
+use crate::claim::filtering::Filtering;
 use crate::context::{BODIES_KIB, Context};
 use crate::dependencies::Dependencies;
-use crate::filtering::Filtering;
+use crate::limits::script_queue::ScriptQueue;
+use crate::limits::slots::Slots;
+use crate::limits::window::{self, Windows};
 use crate::metrics::Metrics;
-use crate::script_queue::ScriptQueue;
-use crate::slot::Slots;
-use crate::window::{self, Windows};
-use crate::worker::{CLAIMS, Worker};
-use crate::{follow_up, incidents, maintenance, record, store, testing};
+use crate::record::{health as follow_up, incidents, recorder as record};
+use crate::work::list::{self as agenda, Agenda};
+use crate::{maintenance, store};
 use actix_web::dev::{Server, ServerHandle};
 use actix_web::web;
 use hooks_api::FieldError;

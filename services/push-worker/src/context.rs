@@ -1,12 +1,12 @@
 //! State that the tasks of a worker share.
 
-use crate::agenda::Agenda;
-use crate::config::WorkerConfig;
+use crate::attempt::config::WorkerConfig;
 use crate::dependencies::Dependencies;
+use crate::limits::script_queue::ScriptQueue;
+use crate::limits::slots::Slots;
+use crate::limits::window::Windows;
 use crate::metrics::Metrics;
-use crate::script_queue::ScriptQueue;
-use crate::slot::Slots;
-use crate::window::Windows;
+use crate::work::list::Agenda;
 use hooks_core::admin::Readiness;
 use hooks_core::db::{Pool, Target};
 use hooks_core::sealed::Keyring;
@@ -53,7 +53,7 @@ pub struct Context {
 }
 
 impl Context {
-    /// The newest configuration. Attempts use that of their [`Definition`](crate::definition::Definition) instead.
+    /// The newest configuration. Attempts use that of their [`Definition`](crate::attempt::subscription::Definition) instead.
     pub fn config(&self) -> Arc<WorkerConfig> {
         self.config.borrow().clone()
     }

@@ -1,7 +1,7 @@
 //! The parts of a worker that tests replace.
 
 use crate::APPLICATION;
-use crate::sender::Sender;
+use crate::attempt::sender::Sender;
 use hooks_core::Clock;
 use hooks_core::db::PROTOCOL_VERSION;
 use hooks_core::service::StartError;

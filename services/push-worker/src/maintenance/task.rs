@@ -2,7 +2,7 @@
 //! `push.maintenance_every`. Or once, instead of the worker.
 
 use super::{Error, Report, RunResult, Settings, open, run_once};
-use crate::config::WorkerConfig;
+use crate::attempt::config::WorkerConfig;
 use hooks_core::Config;
 use hooks_core::admin::Readiness;
 use hooks_core::db::Target;

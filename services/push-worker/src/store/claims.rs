@@ -1,7 +1,7 @@
 //! Claims deliveries and returns claims.
 
 use super::*;
-use crate::window::{Baseline, Window};
+use crate::limits::window::{Baseline, Window};
 use futures_util::future::join_all;
 use hooks_api::push::settings::StoredSettings;
 use hooks_api::{FailureReason, WindowReason};

@@ -1,7 +1,7 @@
 //! The health and the windows of receivers, and the incidents that follow from it.
 
 use super::*;
-use crate::window::Change;
+use crate::limits::window::Change;
 use std::collections::HashSet;
 use std::time::{Duration, Instant};
 use tokio_postgres::types::ToSql;

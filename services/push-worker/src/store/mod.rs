@@ -5,7 +5,7 @@ mod events;
 mod filters;
 mod health;
 mod results;
-mod testing;
+mod test_requests;
 
 pub use claims::{Claimed, Lease, Pick, Picked, Quota, Reclaimed, StoredDefinition, Take, Taken};
 pub use claims::{
@@ -19,7 +19,7 @@ pub use filters::{
 };
 pub use health::{Health, LastFailure, failing_longest, report_incident, save_windows, update_health};
 pub use results::{Recorded, Row, record};
-pub use testing::{Test, finish_test, postpone_test, start_tests};
+pub use test_requests::{Test, finish_test, postpone_test, start_tests};
 
 use hooks_core::db::{Connection, DaySql, FromRow, transaction};
 use hooks_core::ids;

@@ -1,7 +1,7 @@
 //! Records the results of attempts and the health of receivers.
 
 use super::*;
-use crate::outcome::Verdict;
+use crate::attempt::outcome::Verdict;
 use hooks_api::{DeliveryState, DueReason, ErrorKind, FailureReason, Outcome, SignatureRenewal};
 use hooks_core::db::FromRow;
 use std::collections::HashSet;

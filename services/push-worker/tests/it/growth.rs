@@ -3,7 +3,7 @@
 
 use crate::rig::*;
 use hooks_core::db::{ConnectionOptions, Sql, Target, connect};
-use hooks_push_worker::claim::ClaimRequest;
+use hooks_push_worker::claim::batch::ClaimRequest;
 use hooks_push_worker::store::{self, Pick, STATEMENTS};
 use hooks_testkit::db::TestDb;
 use hooks_testkit::proxy::{At, Proxy};
@@ -143,7 +143,7 @@ async fn new_event_needs_two_round_trips() {
     let target = Target::parse(&proxy.url(&rig.db.url_for("push_worker")).into()).expect("a URL");
     let connection = connect(&target, &ConnectionOptions::unhurried("test")).await.expect("a session");
     let request = ClaimRequest { sources: vec![SOURCE.to_owned()], ..claim_request(10) };
-    let claim = || hooks_push_worker::claim::claim(&connection, &request, |_| false);
+    let claim = || hooks_push_worker::claim::batch::claim(&connection, &request, |_| false);
     // The first claim prepares the statements.
     rig.events(1).await;
     claim().await.expect("a claim");

@@ -14,7 +14,7 @@ use hooks_inspector::push::deliveries::{self, Filter};
 use hooks_inspector::push::error::OperatorError;
 use hooks_inspector::push::event_replay::replay_event;
 use hooks_inspector::push::{secrets, subscriptions};
-use hooks_push_worker::outcome::judge;
+use hooks_push_worker::attempt::outcome::judge;
 use hooks_push_worker::store::Claimed;
 use serde_json::json;
 

@@ -5,7 +5,7 @@ use hooks_api::SubscriptionId;
 use hooks_api::push::settings::NewSubscription;
 use hooks_core::Secret;
 use hooks_inspector::push::subscriptions;
-use hooks_push_worker::signing::hooks_signature;
+use hooks_push_worker::attempt::signing::hooks_signature;
 use hooks_push_worker::store;
 use hooks_testkit::config::ConfigFile;
 use hooks_testkit::process::{Launch, Service, binary};

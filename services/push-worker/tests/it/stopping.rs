@@ -3,7 +3,7 @@
 use crate::rig::{Rig, TIMEOUT, claim_up_to, final_failure, record, result};
 use hooks_api::push::settings::NewSubscription;
 use hooks_api::{FailureReason, OnFailure, Outcome};
-use hooks_push_worker::outcome::Verdict;
+use hooks_push_worker::attempt::outcome::Verdict;
 use hooks_push_worker::store;
 use hooks_testkit::receiver::Receiver;
 use hooks_testkit::until;

@@ -2,9 +2,9 @@
 //! during a commit form the next batch, so no timer is needed. Each attempt is recorded as soon as it ends (L10).
 
 use crate::APPLICATION;
+use crate::attempt::job::{Finished, Report};
 use crate::context::Context;
-use crate::follow_up::FollowUp;
-use crate::job::{Finished, Report};
+use crate::record::health::FollowUp;
 use crate::store::{self, Claimed, Recorded, Row};
 use hooks_api::{FailureReason, Outcome};
 use hooks_core::backoff::Reconnect;

@@ -1,7 +1,7 @@
 //! The tests that operators request.
 
 use super::*;
-use crate::attempt::Ended;
+use crate::attempt::deliver::Ended;
 use std::time::Duration;
 use time::OffsetDateTime;
 

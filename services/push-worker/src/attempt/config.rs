@@ -1,8 +1,8 @@
 //! The parts of `hooks.yaml` that a reload replaces, and the keys that need a restart.
 
+use crate::attempt::sender::{HttpSender, Sender};
 use crate::dependencies::Dependencies;
 use crate::maintenance;
-use crate::sender::{HttpSender, Sender};
 use hooks_core::ExposeSecret as _;
 use hooks_core::config::{Config, Listen, PushSettings};
 use hooks_core::db::Target;

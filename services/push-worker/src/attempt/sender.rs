@@ -1,9 +1,9 @@
 //! Sends a request to a checked address and reads the response.
 
-use crate::connect::{Connection, Connector, Route};
-pub use crate::connect::{SendError, TlsClient};
-use crate::idle::Idle;
-use crate::outgoing::Outgoing;
+use crate::attempt::connect::{Connection, Connector, Route};
+pub use crate::attempt::connect::{SendError, TlsClient};
+use crate::attempt::idle_connections::Idle;
+use crate::attempt::outgoing::Outgoing;
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use hooks_api::ErrorKind;

@@ -1,6 +1,6 @@
 //! Exports a span for each attempt (shared/docs/guides/monitoring.md).
 
-use crate::job::Job;
+use crate::attempt::job::Job;
 use hooks_api::Outcome;
 use hooks_core::spans::{Operation, Spans, TraceContext};
 use std::time::Duration;

@@ -1,11 +1,11 @@
 //! Sends the tests that operators request. A test is a single request. It changes nothing but its own row.
 
-use crate::attempt::{self, Ended};
-use crate::connect::SendError;
+use crate::attempt::connect::SendError;
+use crate::attempt::deliver::{self as attempt, Ended};
+use crate::attempt::outgoing::Label;
+use crate::attempt::script;
+use crate::attempt::subscription::Definition;
 use crate::context::Context;
-use crate::definition::Definition;
-use crate::outgoing::Label;
-use crate::script;
 use crate::store::{self, Test};
 use bytes::Bytes;
 use hooks_core::db::{ListenState, StoreError};

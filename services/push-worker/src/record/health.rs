@@ -2,9 +2,9 @@
 //! separate transactions, so nothing here may be needed to keep a promise: the schema disables a subscription together
 //! with the failure (`after_failure`).
 
+use crate::attempt::job::Finished;
+use crate::attempt::outcome::Verdict;
 use crate::context::Context;
-use crate::job::Finished;
-use crate::outcome::Verdict;
 use crate::store::{self, Claimed, Health, LastFailure, Suppressed};
 use hooks_api::{FailureReason, Outcome};
 use hooks_core::backlog;

@@ -1,10 +1,10 @@
 //! The messages from the claiming loop to attempts, and from attempts to the recorder.
 
-use crate::definition::Definition;
-use crate::script_queue::Reservation;
-use crate::slot::Slot;
+use crate::attempt::subscription::Definition;
+use crate::limits::script_queue::Reservation;
+use crate::limits::slots::Slot;
+use crate::limits::window::{Sample, Ticket};
 use crate::store::{Claimed, Fetched, Row};
-use crate::window::{Sample, Ticket};
 use std::sync::Arc;
 use std::time::Instant;
 use time::OffsetDateTime;

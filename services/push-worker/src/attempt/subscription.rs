@@ -1,11 +1,11 @@
 //! The data of a subscription that its attempts need.
 
-use crate::config::WorkerConfig;
+use crate::attempt::config::WorkerConfig;
+use crate::attempt::credentials::Credentials;
+use crate::attempt::outgoing::{Shape, without_query};
+use crate::attempt::renewal::Renewal;
+use crate::attempt::signing::Signing;
 use crate::context::Context;
-use crate::credentials::Credentials;
-use crate::outgoing::{Shape, without_query};
-use crate::renewal::Renewal;
-use crate::signing::Signing;
 use crate::store::StoredDefinition;
 use hooks_api::FieldError;
 use hooks_api::push::RetrySchedule;

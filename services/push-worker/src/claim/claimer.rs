@@ -1,13 +1,15 @@
 //! The claiming loop. While the worker has capacity, it claims what is on its agenda and starts it.
 
 use crate::APPLICATION;
-use crate::attempt::deliver;
-use crate::claim::{self, Again, Batch, ClaimError, ClaimRequest, MAX_SUBSCRIPTIONS, Unknown};
-use crate::config::WorkerConfig;
+use crate::attempt::config::WorkerConfig;
+use crate::attempt::deliver::deliver;
+use crate::attempt::job::{Job, Report};
+use crate::attempt::subscription::Definition;
+use crate::claim::batch::{
+    self as claim, Again, Batch, ClaimError, ClaimRequest, MAX_SUBSCRIPTIONS, Unknown,
+};
 use crate::context::{BODIES_KIB, Context};
-use crate::definition::Definition;
-use crate::follow_up::FollowUp;
-use crate::job::{Job, Report};
+use crate::record::health::FollowUp;
 use crate::store::{self, Claimed, Lease, Picked};
 use hooks_api::FailureReason;
 use hooks_core::backoff::Reconnect;

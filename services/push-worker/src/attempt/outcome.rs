@@ -1,6 +1,6 @@
 //! Turns responses and errors into outcomes, and decides the next step of the delivery (README.md, "Outcomes").
 
-use crate::backoff;
+use crate::attempt::backoff;
 use hooks_api::push::RetrySchedule;
 use hooks_api::{DueReason, FailureReason, Outcome};
 use std::time::Duration;

@@ -1,10 +1,10 @@
 //! Builds the request to the receiver, in two steps. [`draft`] takes the stored body and headers, without those of the
 //! original connection. [`finish`] adds credentials, signatures and the relay's own headers. A script runs in between.
 
-use crate::clearance::Clearance;
-use crate::connect::TlsClient;
-use crate::credentials::{Credentials, Token};
-use crate::signing::{self, Signing};
+use crate::attempt::connect::TlsClient;
+use crate::attempt::credentials::{Credentials, Token};
+use crate::attempt::erasure_check::Clearance;
+use crate::attempt::signing::{self, Signing};
 use hooks_api::FieldError;
 use hooks_api::push::settings::Settings;
 use hooks_core::Secret;

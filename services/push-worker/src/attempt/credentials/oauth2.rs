@@ -2,11 +2,11 @@
 
 use super::echo::{self, Secrets};
 use super::{Token, basic};
-use crate::config::WorkerConfig;
-use crate::connect::{SendError, TlsClient};
+use crate::attempt::config::WorkerConfig;
+use crate::attempt::connect::{SendError, TlsClient};
+use crate::attempt::outgoing::{Outgoing, USER_AGENT};
+use crate::attempt::sender::Response;
 use crate::context::Context;
-use crate::outgoing::{Outgoing, USER_AGENT};
-use crate::sender::Response;
 use hooks_api::push::encrypted::{ClientAuth, OAuth2};
 use hooks_http1::destination::ResolveError;
 use hooks_http1::{Request, request_target};

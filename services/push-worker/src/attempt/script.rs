@@ -1,10 +1,10 @@
 //! Runs the script of a subscription on an event (L17).
 
+use crate::attempt::credentials::MIN_URL_SECRET_LENGTH;
+use crate::attempt::outgoing::{self, Draft};
+use crate::attempt::subscription::Definition;
 use crate::context::Context;
-use crate::credentials::MIN_URL_SECRET_LENGTH;
-use crate::definition::Definition;
-use crate::outgoing::{self, Draft};
-use crate::script_queue::Reservation;
+use crate::limits::script_queue::Reservation;
 use hooks_api::push::encrypted::MASK;
 use hooks_core::event::{Event, Header};
 use hooks_http1::request_target;

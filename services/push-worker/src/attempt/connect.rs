@@ -1,6 +1,6 @@
 //! Connects to receivers, either to their checked addresses or through the configured proxy.
 
-use crate::outgoing::Outgoing;
+use crate::attempt::outgoing::Outgoing;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use futures_util::StreamExt;

@@ -1,22 +1,22 @@
 //! Runs one attempt: checks the delivery, resolves the address, and sends the request. No transaction is open (L7).
 
-use crate::backoff;
-use crate::clearance::Clearance;
-use crate::config::WorkerConfig;
-use crate::connect::SendError;
+use crate::attempt::backoff;
+use crate::attempt::config::WorkerConfig;
+use crate::attempt::connect::SendError;
+use crate::attempt::credentials::Token;
+use crate::attempt::erasure_check::Clearance;
+use crate::attempt::job::{Finished, Job, Report};
+use crate::attempt::outcome;
+use crate::attempt::outgoing::{self, Label, Outgoing, Shape};
+use crate::attempt::renewal::WaitForSecrets;
+use crate::attempt::script::{self, NoRequest, Scripted};
+use crate::attempt::sender::Response;
+use crate::attempt::span;
+use crate::attempt::subscription::Definition;
 use crate::context::Context;
-use crate::credentials::Token;
-use crate::definition::Definition;
-use crate::job::{Finished, Job, Report};
-use crate::outcome;
-use crate::outgoing::{self, Label, Outgoing, Shape};
-use crate::renewal::WaitForSecrets;
-use crate::script::{self, NoRequest, Scripted};
-use crate::script_queue::Reservation;
-use crate::sender::Response;
-use crate::span;
+use crate::limits::script_queue::Reservation;
+use crate::limits::window::Sample;
 use crate::store::{self, LargeBody, Row};
-use crate::window::Sample;
 use futures_util::FutureExt;
 use hooks_api::{ErrorKind, Outcome, SignatureRenewal};
 use hooks_core::event::Event;

@@ -1,6 +1,6 @@
 //! A pool of idle connections to receivers.
 
-use crate::connect::{Connection, Route};
+use crate::attempt::connect::{Connection, Route};
 use hooks_http1::still_open;
 use parking_lot::Mutex;
 use std::collections::HashMap;

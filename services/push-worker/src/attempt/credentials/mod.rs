@@ -6,8 +6,8 @@ mod token_cache;
 
 pub use token_cache::Token;
 
-use crate::config::WorkerConfig;
-use crate::connect::TlsClient;
+use crate::attempt::config::WorkerConfig;
+use crate::attempt::connect::TlsClient;
 use crate::context::Context;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;

@@ -1,7 +1,7 @@
 //! The last check before a request is written: its event must not have been erased (L19). A script, name resolution, a
 //! token request and the connection can each take longer than an erasure may.
 
-use crate::job::Job;
+use crate::attempt::job::Job;
 use crate::store;
 use hooks_core::db::Pool;
 use std::time::{Duration, Instant};

@@ -1,10 +1,10 @@
 //! Claims deliveries. A claim is a transaction that locks cursor rows, claims what can start now, and commits. That takes two
 //! round trips. A worker claims no more than it can start at once (L8), and divides that evenly between subscriptions.
 
-use crate::script_queue::ScriptQueue;
-use crate::slot::Capacity;
+use crate::limits::script_queue::ScriptQueue;
+use crate::limits::slots::Capacity;
+use crate::limits::window::Windows;
 use crate::store::{self, Claimed, Fetched, Lease, Pick, Picked, Quota, Reclaimed, StoredDefinition, Take};
-use crate::window::Windows;
 use hooks_core::db::{Connection, Transaction};
 use std::collections::{HashMap, HashSet};
 use std::time::{Duration, Instant};

@@ -1,7 +1,7 @@
 //! Limits how many claimed deliveries wait for their script (L18). The others stay in the database, where they hold
 //! neither a lease nor a slot.
 
-use crate::agenda::Agenda;
+use crate::work::list::Agenda;
 use parking_lot::Mutex;
 use prometheus_client::metrics::gauge::Gauge;
 use std::collections::{HashMap, VecDeque};

@@ -1,0 +1,5 @@
+//! Stores the results of attempts, tracks the health of receivers, and reports failures.
+
+pub mod health;
+pub mod incidents;
+pub mod recorder;

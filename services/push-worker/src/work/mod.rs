@@ -1,0 +1,3 @@
+//! The types that several steps share, and the list of subscriptions that have work.
+
+pub mod list;
