@@ -74,7 +74,7 @@ enum Command {
 }
 
 fn main() -> ExitCode {
-    hooks_transform::run_if_child();
+    hooks_outgoing::script::run_if_child();
     run_parent()
 }
 

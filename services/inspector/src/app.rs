@@ -105,7 +105,7 @@ pub async fn build(
         keyring,
         policy: RwLock::new(policy),
         resolver: dependencies.resolver,
-        scripts: hooks_transform::Runner::new(),
+        scripts: hooks_outgoing::script::Runner::new(),
         dev: dependencies.dev.or_else(|| Dev::from_env(&|name| std::env::var(name).ok())),
         body_time: dependencies.body_time,
         pool,

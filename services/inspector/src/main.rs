@@ -4,7 +4,7 @@ use hooks_core::config::Service;
 use hooks_core::service;
 
 fn main() -> std::process::ExitCode {
-    hooks_transform::run_if_child();
+    hooks_outgoing::script::run_if_child();
     run_parent()
 }
 

@@ -46,7 +46,7 @@ pub struct Inner {
     pub policy: RwLock<Policy>,
     pub resolver: Arc<dyn Resolver>,
     /// Checks and previews scripts, in child processes.
-    pub scripts: hooks_transform::Runner,
+    pub scripts: hooks_outgoing::script::Runner,
     /// Set if `hooksctl dev` started this inspector.
     pub dev: Option<Dev>,
     /// How long a request body may take to arrive.

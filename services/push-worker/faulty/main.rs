@@ -23,7 +23,7 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 fn main() -> std::process::ExitCode {
-    hooks_transform::run_if_child();
+    hooks_outgoing::script::run_if_child();
     run_parent()
 }
 

@@ -2,7 +2,7 @@
 
 use crate::APPLICATION;
 use crate::attempt::config::{WorkerConfig, keep_fixed_keys};
-use crate::attempt::connect::Connector;
+use crate::attempt::sender::HttpSender;
 use crate::attempt::test_requests as testing;
 use crate::claim::claimer::{CLAIMS, Worker};
 use crate::claim::filtering::Filtering;
@@ -26,7 +26,7 @@ use hooks_core::dev::is_development;
 use hooks_core::sealed::Keyring;
 use hooks_core::service::{self, Addresses, Reloaded, Skeleton, StartError};
 use hooks_core::sources::LiveSources;
-use hooks_transform::Runner;
+use hooks_outgoing::script::Runner;
 use std::net::TcpListener;
 use std::sync::Arc;
 use std::time::Duration;
@@ -60,7 +60,7 @@ impl service::Running for Running {
         Target::primary(config)?;
         Target::for_listening(config)?;
         maintenance::target(config)?;
-        Connector::new(&config.push)?;
+        HttpSender::new(&config.push)?;
         config.push.policy()?;
         check_declared(config)
     }

@@ -11,7 +11,7 @@ use hooks_core::admin::Readiness;
 use hooks_core::db::{Pool, Target};
 use hooks_core::sealed::Keyring;
 use hooks_core::sources::LiveSources;
-use hooks_transform::Runner;
+use hooks_outgoing::script::Runner;
 use std::sync::Arc;
 use tokio::sync::{Notify, Semaphore, watch};
 use tokio_util::sync::CancellationToken;

@@ -7,7 +7,7 @@ use hooks_core::service;
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> std::process::ExitCode {
-    hooks_transform::run_if_child();
+    hooks_outgoing::script::run_if_child();
     run_parent()
 }
 

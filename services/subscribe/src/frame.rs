@@ -130,6 +130,7 @@ fn view(stored: &Stored, sending: Sending, by_reference: bool) -> Event<'_> {
         event_type: event.event_type.as_deref().map(Cow::Borrowed),
         replay: sending == Sending::Replay,
         scheme_headers: Cow::Borrowed(&stored.scheme_headers),
+        credential_headers: Cow::Borrowed(&stored.credential_headers),
     }
 }
 
@@ -165,7 +166,12 @@ pub(crate) mod tests {
             body: Bytes::copy_from_slice(body),
             body_sha256: vec![0xab; 32],
         };
-        Stored { event, body_bytes: body.len() as i64, scheme_headers: Vec::new() }
+        Stored {
+            event,
+            body_bytes: body.len() as i64,
+            scheme_headers: Vec::new(),
+            credential_headers: Vec::new(),
+        }
     }
 
     #[test]

@@ -9,9 +9,6 @@ use utoipa::openapi::RefOr;
 use utoipa::openapi::schema::{ArrayBuilder, ObjectBuilder, OneOfBuilder, Schema, Type};
 use utoipa::{IntoParams, PartialSchema, ToSchema};
 
-/// What the inspector shows in place of a credential.
-pub const MASK: &str = "••••••••";
-
 /// The parameters of `GET /api/events`.
 #[derive(Debug, Clone, Default, Serialize, Deserialize, IntoParams)]
 #[serde(default)]
@@ -155,7 +152,7 @@ impl From<EventSummary> for subscribe::EventSummary {
             event_id: event.event_id,
             sequence: event.sequence,
             method: event.method,
-            path: event.path.replace(MASK, "***"),
+            path: event.path,
             event_type: event.event_type,
             body_bytes: event.body_bytes,
             body_sha256: event.body_sha256,

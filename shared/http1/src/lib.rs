@@ -1,5 +1,6 @@
 //! An HTTP/1.1 client that writes each request exactly as given. Other client libraries reorder, rewrite or merge
-//! headers, which breaks signatures and misleads users who debug. The caller opens the connection and sets timeouts.
+//! headers, which breaks signatures and misleads users who debug. [`Connector`] opens and reuses connections. The
+//! caller sets timeouts.
 //!
 //! ```
 //! use hooks_http1::destination::Policy;
@@ -34,23 +35,25 @@
 
 #![warn(missing_docs)]
 
+mod connect;
 pub mod destination;
 mod hop;
 pub mod lenient;
 mod pem;
+mod pool;
 pub mod proxied;
 mod request;
 mod response;
 mod stream;
-mod sub_path;
 mod tls_error;
 
+pub use connect::{ConnectError, Connector, InvalidUrl, Proxy, Route, TlsClient};
 pub use hop::{HOPS, forwarded_headers, hops};
 pub use pem::{Pem, PemError, PemField, certificate_expiry};
+pub use pool::Connection;
 pub use request::{Request, request_target};
 pub use response::{Head, Response, send};
-pub use stream::{Io, Stream, secure, still_open, tls};
-pub use sub_path::{SubPath, UnsafePath};
+pub use stream::{Io, Stream, tls};
 pub use tls_error::{certificate_problem, client_certificate_problem, is_untrusted};
 
 /// Name and value of a header, as received.

@@ -1,7 +1,7 @@
 //! Builds the bytes of a request.
 
+use crate::Header;
 use crate::hop::reads_as;
-use crate::{Header, SubPath};
 use bytes::Bytes;
 use std::io::{Error, Result};
 use url::Url;
@@ -39,21 +39,6 @@ impl Request {
     /// Whether there is a header of this name, in any case.
     pub fn has(&self, name: &str) -> bool {
         self.headers.iter().any(|(known, _)| known.eq_ignore_ascii_case(name.as_bytes()))
-    }
-
-    /// Adds the event's type, and its original path if that has a sub-path or a query. `masked_target` has `***` in
-    /// place of credentials; those parameters are omitted.
-    pub fn describe_event(&mut self, event_type: Option<&str>, masked_target: &str) {
-        if let Some(event_type) = event_type {
-            self.set("X-Hooks-Event-Type", event_type);
-        }
-        let path = masked_target.split_once('?').map_or(masked_target, |(path, _)| path);
-        let SubPath { path: sub_path, query } = SubPath::of(masked_target);
-        if !query.is_empty() {
-            self.set("X-Hooks-Original-Path", &format!("{path}?{query}"));
-        } else if !sub_path.is_empty() {
-            self.set("X-Hooks-Original-Path", path);
-        }
     }
 
     /// Removes the headers named in `replaced`, sets `headers`, adds those of `defaults` that are missing, and sets the

@@ -30,7 +30,7 @@ pub use error::{CertificateError, RecordError, SettingsError, SignError};
 pub use keys::certificate::Certificate;
 pub use keys::store::{Fetch, FetchError, FetchRequest, Fetched, KeyRequest, KeyStore, PlaidAccount};
 pub use mask::credentials::{credentials, is_sensitive_header, is_sensitive_parameter};
-pub use mask::locations::{CredentialFields, Locations, is_proxy_header};
+pub use mask::locations::{CredentialFields, Locations};
 pub use message::{Message, Signed};
 pub use presets::{Preset, preset, presets, unknown_preset};
 pub use renewal::{NotRenewable, Renewable, Renewed, Renewer};

@@ -10,9 +10,8 @@ const CORE: &str = "hooks-core";
 const API: &str = "hooks-api";
 /// They know no table, no service and no other crate of the workspace.
 const LIBRARIES: [&str; 3] = ["hooks-filter", "hooks-http1", "hooks-verify"];
-const TRANSFORM: &str = "hooks-transform";
-/// The only crates of the workspace that `TRANSFORM` imports.
-const BELOW_TRANSFORM: [&str; 2] = ["hooks-filter", "hooks-http1"];
+/// A library that imports the other three.
+const OUTGOING: &str = "hooks-outgoing";
 /// The programs that run scripts. No other program may link the JavaScript engine.
 const RUN_SCRIPTS: [&str; 3] = ["hooks-push-worker", "hooks-inspector", "hooksctl"];
 const KIT: &str = "hooks-testkit";
@@ -37,8 +36,8 @@ fn forbidden(metadata: &Value) -> Vec<String> {
                 KIT => is_test,
                 // The layers are libraries, api, core and services. Each may import those before it.
                 _ if LIBRARIES.contains(&from) => !ours.contains(&to),
-                _ if from == TRANSFORM => BELOW_TRANSFORM.contains(&to) || !ours.contains(&to),
-                TRANSFORM => RUN_SCRIPTS.contains(&from) || TESTS.contains(&from),
+                _ if from == OUTGOING => LIBRARIES.contains(&to) || !ours.contains(&to),
+                OUTGOING => RUN_SCRIPTS.contains(&from) || TESTS.contains(&from),
                 // The client opens connections, and `api` does no I/O.
                 "hooks-http1" => from != API,
                 _ if LIBRARIES.contains(&to) => true,
@@ -87,14 +86,14 @@ fn forbidden_dependencies_are_found() {
     };
     let broken = json!({"packages": [
         package(CORE, &[("tokio", None), ("hooks-verify", None), (API, None), ("hooks-ingest", None)]),
-        package(TRANSFORM, &[("hooks-filter", None), ("hooks-http1", None), ("hooks-verify", None), (API, None)]),
+        package(OUTGOING, &[("hooks-filter", None), ("hooks-http1", None), ("hooks-verify", None), (API, None)]),
         package("hooks-verify", &[(CORE, None), (KIT, Some("dev"))]),
         package("hooks-http1", &[(API, None)]),
         package("hooks-filter", &[(CORE, None), ("hooks-verify", None)]),
         package(API, &[(CORE, None), ("hooks-filter", None), ("hooks-http1", None)]),
-        package("hooks-ingest", &[(CORE, None), (KIT, None), (TRANSFORM, None)]),
+        package("hooks-ingest", &[(CORE, None), (KIT, None), (OUTGOING, None)]),
         package("hooks-subscribe", &[(CORE, None), (KIT, Some("dev")), ("hooks-ingest", Some("dev"))]),
-        package("hooks-inspector", &[("hooks-verify", None), (TRANSFORM, None)]),
+        package("hooks-inspector", &[("hooks-verify", None), (OUTGOING, None)]),
         package("hooks-push-worker", &[("hooks-inspector", Some("dev")), ("hooks-inspector", None)]),
         package("hooksctl", &[("hooks-subscribe", Some("build"))]),
         package("hooks-suite", &[(KIT, None), (CORE, Some("dev"))]),
@@ -104,8 +103,7 @@ fn forbidden_dependencies_are_found() {
         forbidden(&broken),
         [
             "hooks-core -> hooks-ingest (normal)",
-            "hooks-transform -> hooks-verify (normal)",
-            "hooks-transform -> hooks-api (normal)",
+            "hooks-outgoing -> hooks-api (normal)",
             "hooks-verify -> hooks-core (normal)",
             "hooks-http1 -> hooks-api (normal)",
             "hooks-filter -> hooks-core (normal)",
@@ -113,7 +111,7 @@ fn forbidden_dependencies_are_found() {
             "hooks-api -> hooks-core (normal)",
             "hooks-api -> hooks-http1 (normal)",
             "hooks-ingest -> hooks-testkit (normal)",
-            "hooks-ingest -> hooks-transform (normal)",
+            "hooks-ingest -> hooks-outgoing (normal)",
             "hooks-subscribe -> hooks-ingest (dev)",
             "hooks-push-worker -> hooks-inspector (normal)",
             "hooksctl -> hooks-subscribe (build)",

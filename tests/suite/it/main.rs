@@ -31,6 +31,7 @@ mod relay;
 mod reload;
 mod restore;
 mod rights;
+mod same_request;
 mod small;
 mod store_problems;
 mod traces;

@@ -2,19 +2,19 @@
 
 use super::{Global, sign_with, value};
 use crate::client::definition::Definition;
-use crate::client::target::{Client, Target, Trust};
+use crate::client::receiver::{Client, Target, Trust};
 use crate::client::{Endpoint, signing};
 use crate::error::{CommandError, Exit, ExitExt as _};
-use crate::forwarding::{Changes, Forwarder, Rule, Script};
+use crate::forwarding::{CheckedScript, Forwarder, Rule, unchanged};
 use crate::output::{printable, quoted, stdout_is_terminal};
 use anyhow::Result;
 use hooks_api::FieldError;
-use hooks_api::push::encrypted::Headers;
 use hooks_api::push::settings::NewSubscription;
+use hooks_core::Secret;
 use hooks_core::config::parse_duration;
 use hooks_filter::Filter;
-use hooks_transform::Runner;
-use hooks_verify::Locations;
+use hooks_outgoing::Plan;
+use hooks_outgoing::script::Runner;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -83,7 +83,7 @@ impl SendOptions {
             Some(file) => Some(self.script(file, source).await?),
             None => None,
         };
-        let changes = Changes { preserve_path: self.preserve_path, script, headers: self.headers(&target)? };
+        let headers = self.headers(&target)?;
         let signing = match &self.sign_with {
             Some(text) => Some(sign_with::parse(text, source).await?),
             None => None,
@@ -93,26 +93,29 @@ impl SendOptions {
             None if self.insecure => Trust::AnyLocal,
             None => Trust::System,
         };
-        let client = Client::new(target, self.attempt_timeout, &trust)?;
-        let mut forwarder = Forwarder::new(endpoint, client, signing);
-        forwarder.keep_proxy_headers = self.keep_proxy_headers;
-        forwarder.changes = changes;
-        Ok(forwarder)
+        let plan = Plan {
+            preserve_path: self.preserve_path,
+            keep_proxy_headers: self.keep_proxy_headers,
+            headers,
+            signing,
+            ..unchanged(&target)
+        };
+        Ok(Forwarder::new(endpoint, Client::new(target, self.attempt_timeout, &trust)?, plan, script))
     }
 
     /// Reads `--header`, with the checks of a push subscription.
-    fn headers(&self, target: &Target) -> Result<Headers, CommandError> {
+    fn headers(&self, target: &Target) -> Result<Vec<(String, Secret)>, CommandError> {
         let headers = value::headers(&self.header)?;
         let mut settings = NewSubscription::new("forward", "", target.url().as_str()).settings;
         settings.headers = Some(headers.clone());
         match settings.errors().first() {
             Some(error) => Err(CommandError::usage(format!("--header: {error}"))),
-            None => Ok(headers),
+            None => Ok(headers.into_iter().map(|(name, value)| (name, value.expose().into())).collect()),
         }
     }
 
-    async fn script(&self, file: &Path, source: &str) -> Result<Script> {
-        // Without a local hooks.yaml or the database, the source's scheme is unknown.
+    async fn script(&self, file: &Path, source: &str) -> Result<CheckedScript> {
+        // Without a local hooks.yaml or the database, the source's secret is unknown.
         let definition = match Definition::find(&signing::config_file(), source).await {
             // An outage must not switch off the check below.
             Err(error) if error.is_exit(Exit::Unreachable) => return Err(error),
@@ -126,8 +129,7 @@ impl SendOptions {
         runner.check(&text).await.map_err(|error| {
             CommandError::usage(printable(&format!("--transform {}: {error}", file.display())))
         })?;
-        let locations = own.map(|own| Locations::from_verifier(&own.verifier)).unwrap_or_default();
-        Ok(Script { runner, text, locations })
+        Ok(CheckedScript { runner, text })
     }
 
     pub fn rule(&self) -> Rule {

@@ -4,13 +4,12 @@
 use super::value;
 use crate::client::definition::{self, Definition};
 use crate::client::signing;
-use crate::client::signing::Signing;
 use crate::error::CommandError;
 use hooks_core::ExposeSecret as _;
 use hooks_core::Secret;
 use hooks_core::config::Source;
-use hooks_verify::{Signer, preset, unknown_preset};
-use serde_json::Value;
+use hooks_outgoing::Signing;
+use hooks_verify::{preset, unknown_preset};
 
 /// Selects the source's own scheme and secret.
 pub const AUTO: &str = "auto";
@@ -30,11 +29,11 @@ fn given(text: &str) -> anyhow::Result<Signing> {
     let known = preset(scheme)
         .ok_or_else(|| CommandError::usage(format!("--sign-with: {}", unknown_preset(scheme))))?;
     let secret = secret(reference)?;
-    let signer = Signer::new(&Value::from(known.name), &secret).map_err(|errors| {
+    let signing = Signing::preset(known.name, &[secret]).map_err(|errors| {
         let errors: Vec<String> = errors.iter().map(ToString::to_string).collect();
         CommandError::usage(format!("--sign-with {scheme}: {}", errors.join("; ")))
     })?;
-    Ok(Signing::new(signer))
+    Ok(signing)
 }
 
 /// The same option for a suggested command, without a secret. `None` if `auto` cannot sign.
@@ -85,9 +84,10 @@ fn secret(reference: &str) -> Result<Secret, CommandError> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::client::target::Target;
+    use crate::client::receiver::Target;
     use bytes::Bytes;
     use hooks_http1::Request;
+    use serde_json::Value;
     use time::OffsetDateTime;
 
     const SECRET: &str = "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw";
@@ -106,7 +106,7 @@ mod tests {
         };
         let target = Target::parse("http://localhost:3000/").expect("a URL");
         let now = OffsetDateTime::from_unix_timestamp(1614265330).expect("a time");
-        signing.sign(&mut request, &target, "msg_p5jXN8AQM9LWM0D4loKWxJek", None, now).expect("signed");
+        signing.sign(&mut request, target.url(), "msg_p5jXN8AQM9LWM0D4loKWxJek", None, now).expect("signed");
         let value = |name: &str| {
             let all: Vec<_> = request
                 .headers
@@ -162,7 +162,7 @@ mod tests {
                 body: body.to_string().into(),
             };
             let signing = signing.unwrap_or_else(|error| panic!("{}: {error}", preset.name));
-            signing.sign(&mut request, &target, "msg_1", Some("x.y"), now).expect(preset.name);
+            signing.sign(&mut request, target.url(), "msg_1", Some("x.y"), now).expect(preset.name);
             let verifier = match preset.name {
                 "braintree" => serde_json::json!({"preset": "braintree", "public_key": "public"}),
                 name => Value::from(name),

@@ -1,6 +1,6 @@
 //! Explains failed requests: what happened, and the commands that help.
 
-use super::target::TargetError;
+use super::receiver::TargetError;
 use super::{Endpoint, ServiceKind};
 use crate::error::CommandError;
 use crate::output::{printable, quoted, with_commands};

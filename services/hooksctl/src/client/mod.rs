@@ -6,11 +6,11 @@ mod ingest;
 mod inspector;
 pub mod logins;
 mod pages;
+pub mod receiver;
 mod request;
 pub mod signing;
 pub mod stream;
 mod subscribe;
-pub mod target;
 
 pub use failure::{
     Rejection, cause, create_token, database_not_running, no_response, not_running, unreachable,

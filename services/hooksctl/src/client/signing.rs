@@ -1,7 +1,7 @@
 //! Signs requests as a provider does, with the scheme and secret of a source or with others.
 
 use super::definition::{Definition, Origin};
-use super::target::Target;
+use super::receiver::Target;
 use crate::error::CommandError;
 use crate::output::with_commands;
 use anyhow::Result;
@@ -124,13 +124,9 @@ fn load_with_placeholders(path: &Path) -> Result<Config, ConfigError> {
 }
 
 impl Signing {
-    pub fn new(signer: Signer) -> Self {
-        Self { signer, preset: None, address: None }
-    }
-
-    /// The same for targets other than ingest, which expect the URL of the request in the signature.
-    pub fn for_other_targets(self) -> Self {
-        Self { address: None, ..self }
+    /// For targets other than ingest, which expect the URL of the request in the signature.
+    pub fn for_other_targets(self) -> hooks_outgoing::Signing {
+        hooks_outgoing::Signing::Source(self.signer)
     }
 
     pub fn preset(&self) -> Option<&'static str> {
@@ -161,11 +157,7 @@ impl Signing {
         };
         let unsigned = |error| CommandError::failed(format!("the event cannot be signed: {error}"));
         let signed = self.signer.sign(&message).map_err(unsigned)?;
-        let hooks_verify::Signed { headers, defaults, query, body, replaces } = signed;
-        request.rewrite(target.url(), &replaces, &headers, &defaults, &query);
-        if let Some(body) = body {
-            request.body = body.into();
-        }
+        hooks_outgoing::apply_signature(request, target.url(), signed);
         Ok(())
     }
 }

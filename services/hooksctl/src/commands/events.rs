@@ -19,7 +19,6 @@ use anyhow::Result;
 use hooks_api::subscribe::{EventDetail, EventQuery, EventSummary, Order};
 use hooks_api::{Timestamp, events};
 use hooks_core::event::Header;
-use hooks_verify::{is_sensitive_header, mask};
 use serde_json::Value;
 use std::borrow::Cow;
 
@@ -74,7 +73,7 @@ pub struct ListArgs {
 
 /// Show the headers and the body of an event
 ///
-/// Well-known credential headers are masked; `--json` prints them.
+/// Credentials in headers are masked; `--json` prints them.
 ///
 /// Talks to: the subscribe service.
 #[derive(Debug, clap::Args)]
@@ -272,12 +271,11 @@ async fn show_text(
     line("")?;
     let header = |(name, value): &Header| {
         let name = printable(&String::from_utf8_lossy(name));
-        // Proxies repeat the URL in headers such as X-Original-Uri.
-        let value = printable(&mask::target(value));
-        let value = if is_sensitive_header(&name) { "***" } else { &value };
+        let value = printable(&String::from_utf8_lossy(value));
         format!("{} {value}", paint.paint(Colour::Faint, &format!("{name}:")))
     };
-    let mut lines: Vec<String> = message.headers.iter().map(header).collect();
+    let masked = message.locations.masked_headers(message.path.as_bytes(), &message.headers);
+    let mut lines: Vec<String> = masked.iter().map(header).collect();
     lines.push(String::new());
     match &message.body {
         MessageBody::Reference { .. } => lines.push("(a large body: --body prints it)".to_owned()),

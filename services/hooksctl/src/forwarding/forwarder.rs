@@ -1,18 +1,20 @@
 //! Sends one event to the target, byte for byte, one attempt at a time.
 
-use super::Changes;
 use crate::client::Endpoint;
-use crate::client::signing::Signing;
+use crate::client::receiver::{Client, Target, TargetError, TargetResponse};
 use crate::client::stream::Message;
-use crate::client::target::{Client, Target, TargetError, TargetResponse};
 use crate::error::CommandError;
+use crate::output::printable;
 use anyhow::Result;
 use bytes::Bytes;
 use hooks_http1::Request;
-use hooks_http1::{HOPS, forwarded_headers, hops};
-use hooks_verify::Locations;
+use hooks_outgoing::script::{Outcome, Runner};
+use hooks_outgoing::{Draft, FinishError, Label, Plan, Script};
 use std::time::{Duration, Instant};
 use time::OffsetDateTime;
+
+/// Events are sent one at a time, so a script only waits for its child to start.
+const TURN_WAIT: Duration = Duration::from_secs(30);
 
 /// The result of one attempt.
 #[derive(Debug)]
@@ -89,12 +91,39 @@ fn is_redirect(response: &TargetResponse) -> bool {
 
 fn explain(response: &TargetResponse) -> String {
     if is_redirect(response) {
-        let to = response.head.header("location").map_or("nowhere".to_owned(), crate::output::printable);
+        let to = response.head.header("location").map_or("nowhere".to_owned(), printable);
         return format!("redirects to {to}");
     }
     let text = String::from_utf8_lossy(&response.excerpt);
     let line = text.lines().map(str::trim).find(|line| !line.is_empty()).unwrap_or_default();
-    crate::output::printable(&line.chars().take(120).collect::<String>())
+    printable(&line.chars().take(120).collect::<String>())
+}
+
+fn unsendable(reason: &str) -> AttemptResult {
+    AttemptResult::Unsendable(format!("not sent: {}", printable(reason)))
+}
+
+/// The plan without any option: the target gets the provider's request as it arrived.
+pub fn unchanged(target: &Target) -> Plan {
+    Plan {
+        url: target.url().clone(),
+        preserve_method: true,
+        preserve_path: false,
+        // The developer can see the provider's whole request anyway, and their handler checks the credentials.
+        forward_credentials: true,
+        keep_proxy_headers: false,
+        headers: Vec::new(),
+        signing: None,
+        secrets: Vec::new(),
+    }
+}
+
+/// A script that has passed [`Runner::check`].
+#[derive(derive_more::Debug)]
+pub struct CheckedScript {
+    pub runner: Runner,
+    #[debug(skip)]
+    pub text: String,
 }
 
 /// Sends events to one target.
@@ -102,19 +131,19 @@ fn explain(response: &TargetResponse) -> String {
 pub struct Forwarder {
     endpoint: Endpoint,
     client: Client,
-    signing: Option<Signing>,
-    pub keep_proxy_headers: bool,
-    pub changes: Changes,
+    plan: Plan,
+    script: Option<CheckedScript>,
 }
 
 impl Forwarder {
-    pub fn new(endpoint: Endpoint, client: Client, signing: Option<Signing>) -> Self {
-        Self { endpoint, client, signing, keep_proxy_headers: false, changes: Changes::default() }
+    /// The plan's URL must be that of the client's target.
+    pub fn new(endpoint: Endpoint, client: Client, plan: Plan, script: Option<CheckedScript>) -> Self {
+        Self { endpoint, client, plan, script }
     }
 
     /// True if every event gets a fresh signature, so that none is too old for the target.
     pub fn signs(&self) -> bool {
-        self.signing.is_some()
+        self.plan.signing.is_some()
     }
 
     /// True if a connection to the target can be opened.
@@ -164,55 +193,38 @@ impl Forwarder {
         replay: bool,
         logs: &mut Vec<String>,
     ) -> Result<Result<Request, AttemptResult>> {
-        let stored = self.stored_request(message, body.clone());
-        match self.changes.apply(stored, message, self.client.target(), logs).await {
-            Ok((request, target)) => self.signed(request, &target, message, replay).map(Ok),
-            Err(outcome) => Ok(Err(outcome)),
+        let event = message.outgoing(body);
+        let draft = match self.draft(&event, logs).await {
+            Ok(draft) => draft,
+            Err(outcome) => return Ok(Err(outcome)),
+        };
+        let finished =
+            draft.finish(&event, &self.plan, None, Label::Forward { replay }, OffsetDateTime::now_utc());
+        let (_, request) = finished.map_err(|error| match error {
+            FinishError::Sign(error) => CommandError::failed(format!("the event cannot be signed: {error}")),
+            FinishError::Invalid(error) => CommandError::failed(error.to_string()),
+        })?;
+        Ok(Ok(request))
+    }
+
+    async fn draft(
+        &self,
+        event: &hooks_outgoing::Event<'_>,
+        logs: &mut Vec<String>,
+    ) -> Result<Draft, AttemptResult> {
+        let draft = Draft::new(event, &self.plan).map_err(|error| unsendable(&error.to_string()))?;
+        let Some(CheckedScript { runner, text }) = &self.script else { return Ok(draft) };
+        let script = Script { runner, key: event.source, text, wait: TURN_WAIT };
+        let run = draft.transform(event, &self.plan, script).await;
+        logs.extend(run.logs);
+        match run.result {
+            Ok(Outcome::Send(draft)) => Ok(*draft),
+            Ok(Outcome::Cancel) => Err(AttemptResult::Cancelled),
+            Err(error) => Err(unsendable(&format!("the script failed: {error}"))),
         }
     }
 
     pub async fn send(&mut self, request: &Request) -> Result<TargetResponse, TargetError> {
         self.client.send(request).await
-    }
-
-    fn stored_request(&self, message: &Message, body: Bytes) -> Request {
-        let locations = Locations { scheme_headers: message.scheme_headers.clone(), ..Locations::default() };
-        let is_from_proxy = |name: &[u8]| locations.is_added_by_proxy(name, &message.headers);
-        Request {
-            method: message.method.clone(),
-            target: self.client.target().path(),
-            // The developer can see the provider's whole request anyway, including credentials.
-            headers: forwarded_headers(&message.headers)
-                .filter(|(name, _)| self.keep_proxy_headers || !is_from_proxy(name))
-                .cloned()
-                .collect(),
-            body,
-        }
-    }
-
-    /// Adds the signature and the relay's own headers.
-    fn signed(
-        &self,
-        mut request: Request,
-        target: &Target,
-        message: &Message,
-        replay: bool,
-    ) -> Result<Request> {
-        if let Some(signing) = &self.signing {
-            let now = OffsetDateTime::now_utc();
-            let event_type = message.event_type.as_deref();
-            signing.sign(&mut request, target, &message.delivery_id, event_type, now)?;
-        }
-        request.add(HOPS, &hops(&message.headers).saturating_add(1).to_string());
-        request.add("X-Hooks-Source", &message.source);
-        request.add("X-Hooks-Sequence", &message.sequence.to_string());
-        request.add("X-Hooks-Delivery-Id", &message.delivery_id);
-        request.add("X-Hooks-Event-Id", &message.event_id);
-        request.describe_event(message.event_type.as_deref(), &message.path);
-        if replay {
-            request.add("X-Hooks-Replay", "1");
-        }
-        request.check().map_err(|error| CommandError::failed(error.to_string()))?;
-        Ok(request)
     }
 }

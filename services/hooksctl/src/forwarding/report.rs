@@ -3,8 +3,8 @@
 use super::Next;
 use super::forwarder::{Attempt, AttemptResult};
 use crate::args::ranges::Ranges;
+use crate::client::receiver::TargetError;
 use crate::client::stream::Message;
-use crate::client::target::TargetError;
 use crate::output::{
     Colour, Column, Columns, Mark, Paint, Screen, duration, hanging, is_unicode, printable, rfc3339,
     stdout_is_terminal, stdout_width, time_of_day,

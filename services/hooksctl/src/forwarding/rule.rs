@@ -2,7 +2,7 @@
 //! for a while rejects old signatures, however often they are sent.
 
 use super::forwarder::{Attempt, AttemptResult};
-use crate::client::target::TargetError;
+use crate::client::receiver::TargetError;
 use std::time::Duration;
 
 /// Limits for an event that the target cannot process now: the number of attempts, and the time for all of them.

@@ -1,13 +1,12 @@
 //! How each source verifies requests, without its secrets, and which parts of its requests are credentials. Credentials
 //! are masked wherever users see them.
 
-pub use hooks_api::events::MASK;
 use hooks_core::Config;
 use hooks_core::Secret;
 use hooks_core::config::Source;
 use hooks_core::event::Header;
 use hooks_core::sources::Snapshot;
-use hooks_verify::{Locations, NotRenewable, Settings, Verifier, is_sensitive_header, preset};
+use hooks_verify::{Locations, NotRenewable, Settings, Verifier, preset};
 use parking_lot::RwLock;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -131,8 +130,7 @@ impl Schemes {
 
     /// Whether a header's value must be masked.
     pub fn hides_header(&self, source: &str, name: &str) -> bool {
-        is_sensitive_header(name)
-            || self.with_locations(source, |locations| locations.is_credential_header(name.as_bytes()))
+        self.with_locations(source, |locations| locations.hides_header(name.as_bytes()))
     }
 
     /// Whether a query parameter's value must be masked.
@@ -147,41 +145,15 @@ impl Schemes {
 
     /// The headers of an event, without credentials and their copies.
     pub fn shown_headers(&self, source: &str, target: &[u8], headers: &[Header]) -> Vec<(String, String)> {
-        let masked = self.locations(source).without_proxy_secrets(target, headers);
-        let shown = |(header, (_, original)): (&Header, &Header)| match self.shown(source, header) {
-            (name, value) if header.1 != *original => (name, value.replace("***", MASK)),
-            unchanged => unchanged,
-        };
-        masked.iter().zip(headers).map(shown).collect()
-    }
-
-    /// A header with its value masked if necessary. Does not find copies of other headers.
-    pub fn shown(&self, source: &str, (name, value): &Header) -> (String, String) {
-        let name = String::from_utf8_lossy(name).into_owned();
-        let value = match self.hides_header(source, &name) {
-            true => MASK.to_owned(),
-            // Proxies repeat the URL in headers such as X-Original-Uri.
-            false => self.shown_target(source, value),
-        };
-        (name, value)
+        let masked = self.with_locations(source, |locations| locations.masked_headers(target, headers));
+        let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
+        masked.iter().map(|(name, value)| (text(name), text(value))).collect()
     }
 
     /// Path and query with credentials masked.
     pub fn shown_target(&self, source: &str, target: &[u8]) -> String {
-        let text = String::from_utf8_lossy(target).into_owned();
-        let Some((path, query)) = text.split_once('?') else { return text };
-        let pairs = query.split('&').map(|pair| match pair.split_once('=') {
-            Some((name, _)) if self.hides_parameter(source, &decoded(name)) => format!("{name}={MASK}"),
-            _ => pair.to_owned(),
-        });
-        format!("{path}?{}", pairs.collect::<Vec<_>>().join("&"))
+        self.with_locations(source, |locations| locations.target(target))
     }
-}
-
-/// Decodes a parameter's name as receivers do, because `access%5Ftoken` is a credential, too.
-fn decoded(name: &str) -> String {
-    let spaced = name.replace('+', " ");
-    percent_encoding::percent_decode_str(&spaced).decode_utf8_lossy().into_owned()
 }
 
 fn scheme(source: &Source, config: &Config) -> Scheme {
@@ -217,6 +189,7 @@ fn scheme(source: &Source, config: &Config) -> Scheme {
 mod tests {
     use super::*;
     use hooks_core::config::{Service, parse};
+    use hooks_verify::mask::MASK;
     use std::path::Path;
 
     fn snapshot(sources: &str) -> Snapshot {
@@ -255,13 +228,17 @@ mod tests {
     #[test]
     fn key_is_masked_in_a_header_that_repeats_the_url() {
         let header = (b"X-Original-Uri".to_vec(), b"/ingest/try?key=abc&a=1".to_vec());
-        assert_eq!(Schemes::default().shown("try", &header).1, format!("/ingest/try?key={MASK}&a=1"));
+        assert_eq!(
+            Schemes::default().shown_headers("try", b"/", &[header])[0].1,
+            format!("/ingest/try?key={MASK}&a=1")
+        );
     }
 
     #[test]
     fn credentials_are_masked_in_headers_and_queries() {
         let schemes = Schemes::default();
-        let shown = |name: &str| schemes.shown("s", &(name.as_bytes().to_vec(), b"value".to_vec())).1;
+        let shown =
+            |name: &str| schemes.shown_headers("s", b"/", &[(name.into(), "value".into())]).remove(0).1;
         for name in ["Authorization", "COOKIE", "X-Gitlab-Token", "x-api-key", "Client-Secret"] {
             assert_eq!(shown(name), MASK, "{name}");
         }

@@ -32,11 +32,13 @@ pub(super) async fn slow_errors(
     }
     let is_new = |script: &&String| checked.is_none_or(|checked| checked.transform.as_ref() != Some(script));
     // `Settings::errors` reports the size.
-    let fits = |script: &&String| script.len() <= hooks_transform::MAX_SCRIPT_BYTES;
+    let fits = |script: &&String| script.len() <= hooks_outgoing::script::MAX_SCRIPT_BYTES;
     if let Some(script) = wanted.transform.as_ref().filter(is_new).filter(fits) {
         match context.scripts.check(script).await {
             Ok(()) => {}
-            Err(hooks_transform::Error::Script(error)) => errors.push(FieldError::new("transform", error)),
+            Err(hooks_outgoing::script::Error::Script(error)) => {
+                errors.push(FieldError::new("transform", error))
+            }
             Err(error) => return Err(OperatorError::ScriptsUnavailable(error)),
         }
     }

@@ -43,7 +43,7 @@ pub enum OperatorError {
     )]
     UnreadableSettings { names: Vec<EncryptedSetting>, error: hooks_core::sealed::OpenError },
     #[error("the script cannot be run now: {0}")]
-    ScriptsUnavailable(hooks_transform::Error),
+    ScriptsUnavailable(hooks_outgoing::script::Error),
     #[error(transparent)]
     Database(#[from] StoreError),
 }
@@ -60,10 +60,10 @@ impl From<FieldError> for OperatorError {
     }
 }
 
-impl From<hooks_transform::Error> for OperatorError {
-    fn from(error: hooks_transform::Error) -> Self {
+impl From<hooks_outgoing::script::Error> for OperatorError {
+    fn from(error: hooks_outgoing::script::Error) -> Self {
         match error {
-            hooks_transform::Error::Script(error) => FieldError::new("transform", error).into(),
+            hooks_outgoing::script::Error::Script(error) => FieldError::new("transform", error).into(),
             error => Self::ScriptsUnavailable(error),
         }
     }

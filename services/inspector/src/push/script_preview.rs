@@ -5,14 +5,12 @@ use super::filter;
 use crate::event_log::store::erased;
 use crate::http::RequestContext;
 use crate::http::error::Error;
-use hooks_api::push::settings::Settings;
 use hooks_api::push::{PreviewedEvent, ScriptPreview, ScriptPreviewRequest, ScriptResult, Subscription};
 use hooks_api::{FieldError, Timestamp};
 use hooks_core::event::Event;
 use hooks_filter::Filter;
-use hooks_http1::{Request, SubPath, forwarded_headers, request_target};
-use hooks_transform::{Input, Outcome, Transformed};
-use hooks_verify::Locations;
+use hooks_outgoing::script::{self, Outcome};
+use hooks_outgoing::{Draft, Plan, Script};
 use serde_json::json;
 use std::time::{Duration, Instant};
 use url::Url;
@@ -83,56 +81,46 @@ async fn run(
 ) -> Result<(ScriptResult, Vec<String>), OperatorError> {
     let settings = &subscription.settings;
     let locations = context.state.schemes.locations(&event.source);
-    let masked_target = locations.target(&event.target);
-    let base_url = Url::parse(&settings.url).map_err(|_| invalid("url", "is not a valid URL"))?;
-    let sub_path = if settings.preserve_path { SubPath::of(&masked_target) } else { SubPath::default() };
-    let url = match sub_path.append_to(&base_url) {
-        Ok(url) => url,
+    let plan = Plan {
+        url: Url::parse(&settings.url).map_err(|_| invalid("url", "is not a valid URL"))?,
+        preserve_method: settings.preserve_method,
+        preserve_path: settings.preserve_path,
+        keep_proxy_headers: settings.keep_proxy_headers,
+        // A preview shows no credential, neither the sender's nor the subscription's, and no signature of the relay.
+        forward_credentials: false,
+        headers: Vec::new(),
+        signing: None,
+        secrets: Vec::new(),
+    };
+    let event = hooks_outgoing::Event {
+        source: &event.source,
+        sequence: event.sequence,
+        id: &event.event_id,
+        provider_id: event.delivery_id(),
+        event_type: event.event_type.as_deref(),
+        method: &event.method,
+        target: &event.target,
+        headers: &event.headers,
+        body: &event.body,
+        locations: &locations,
+    };
+    let draft = match Draft::new(&event, &plan) {
+        Ok(draft) => draft.without_hidden_headers(&event),
         Err(error) => return Ok((ScriptResult::Error { message: error.to_string() }, Vec::new())),
     };
-    let is_credential = locations.hidden_from_scripts(&event.target, &event.headers);
-    let input = Input {
-        request: &stored_request(settings, &locations, event, &url, &is_credential),
-        url: &url,
-        base_url: &base_url,
-        event_type: event.event_type.as_deref(),
-        event_id: &event.event_id,
-        masked_target: &masked_target,
-        is_credential: &is_credential,
-    };
-    let run = context.state.scripts.run(&subscription.id, script, input, TURN_WAIT).await;
+    let script =
+        Script { runner: &context.state.scripts, key: &subscription.id, text: script, wait: TURN_WAIT };
+    let run = draft.transform(&event, &plan, script).await;
     let result = match run.result {
-        Ok(Outcome::Send(transformed)) => shown(*transformed, &locations),
+        Ok(Outcome::Send(draft)) => shown(*draft),
         Ok(Outcome::Cancel) => ScriptResult::Cancel,
-        Err(hooks_transform::Error::Script(error)) => ScriptResult::Error { message: error.to_string() },
+        Err(script::Error::Script(error)) => ScriptResult::Error { message: error.to_string() },
         Err(error) => return Err(error.into()),
     };
     Ok((result, run.logs))
 }
 
-/// The request as a push-worker passes it to the script, but never with credentials.
-fn stored_request(
-    settings: &Settings,
-    locations: &Locations,
-    event: &Event,
-    url: &Url,
-    is_credential: impl Fn(&[u8]) -> bool,
-) -> Request {
-    let headers = locations.without_copies(&event.target, &event.headers);
-    let is_sent = |name: &[u8]| {
-        !is_credential(name)
-            && (settings.keep_proxy_headers || !locations.is_added_by_proxy(name, &event.headers))
-    };
-    Request {
-        method: if settings.preserve_method { event.method.clone() } else { "POST".to_owned() },
-        target: request_target(url),
-        headers: forwarded_headers(&headers).filter(|(name, _)| is_sent(name)).cloned().collect(),
-        body: event.body.clone(),
-    }
-}
-
-fn shown(Transformed { mut request, url, changed }: Transformed, locations: &Locations) -> ScriptResult {
-    locations.remove_broken_signature(&mut request.headers, changed.body || changed.method, &changed.headers);
+fn shown(Draft { request, url, .. }: Draft) -> ScriptResult {
     let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
     ScriptResult::Send {
         url: url.into(),

@@ -17,7 +17,7 @@ use hooks_core::sealed::{Keyring, Location};
 use hooks_core::{ExposeSecret as _, Secret};
 use hooks_core::{encrypted_settings, ids};
 use hooks_http1::destination::{Policy, Resolver, origin};
-use hooks_transform::Runner;
+use hooks_outgoing::script::Runner;
 use serde_json::{Map, Value, json};
 use std::sync::Arc;
 use time::OffsetDateTime;

@@ -12,7 +12,7 @@ async fn erase(app: &TestApp, sequence: i64) {
 
 #[tokio::test]
 async fn erased_event_shows_what_remains_and_cannot_be_sent() {
-    hooks_transform::use_executable(env!("CARGO_BIN_EXE_hooks-inspector"));
+    hooks_outgoing::script::use_executable(env!("CARGO_BIN_EXE_hooks-inspector"));
     let (app, ada) = open(&["paid", "paid"]).await;
     let subscription = subscribe(&app, &ada, "shop", "latest").await;
     let (replay, to_all) = ("/api/events/alpha/2/replay", json!({"push": "all", "listeners": true}));

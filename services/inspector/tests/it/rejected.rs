@@ -35,7 +35,7 @@ async fn rejected_requests_are_listed_and_shown_to_administrators() {
     let shown = app.get(As::Token(&admin), &path).await.json();
     assert_eq!((&shown["verdict"], &shown["reasons"]), (&json!("stale"), &json!(["why", "more"])));
     assert_eq!(shown["headers"], json!([["X-Sig", "***"], ["x-sig", "b"]]));
-    let target = "/ingest/x?a=1&access%5Ftoken=••••••••";
+    let target = "/ingest/x?a=1&access%5Ftoken=***";
     assert_eq!((&shown["target"], &shown["remote_addr"]), (&json!(target), &json!("192.0.2.7")));
     assert_eq!((&shown["body_base64"], &shown["body_bytes"]), (&json!("Ym9keQ=="), &json!(70000)));
     let newest = app.get(As::Token(&admin), "/api/sources/alpha/rejected/latest").await.json();

@@ -13,7 +13,7 @@ const SCRIPT: &str = r#"function handler(webhook) {
 }"#;
 
 fn use_inspector_for_scripts() {
-    hooks_transform::use_executable(env!("CARGO_BIN_EXE_hooks-inspector"));
+    hooks_outgoing::script::use_executable(env!("CARGO_BIN_EXE_hooks-inspector"));
 }
 
 #[tokio::test]
@@ -61,7 +61,8 @@ async fn preview_takes_a_script_of_the_largest_size_and_rejects_invalid_requests
         let response = app.call(As::Browser(&ada), "POST", &path, body).await;
         assert!(response.status == status && response.text().contains(field), "{}", response.text());
     }
-    let largest = format!("{SCRIPT}{}", "\r\n".repeat(hooks_transform::MAX_SCRIPT_BYTES - SCRIPT.len()));
+    let largest =
+        format!("{SCRIPT}{}", "\r\n".repeat(hooks_outgoing::script::MAX_SCRIPT_BYTES - SCRIPT.len()));
     let page =
         page_text(&app.form(Some(&ada), &format!("/push/{id}/preview"), &[("transform", &largest)]).await);
     assert!(

@@ -2,15 +2,14 @@
 
 use crate::attempt::backoff;
 use crate::attempt::config::WorkerConfig;
-use crate::attempt::connect::SendError;
 use crate::attempt::credentials::Token;
 use crate::attempt::erasure_check::Clearance;
 use crate::attempt::job::{Finished, Job, Report};
 use crate::attempt::outcome;
-use crate::attempt::outgoing::{self, Label, Outgoing, Shape};
+use crate::attempt::outgoing::{Outgoing, Shape};
 use crate::attempt::renewal::WaitForSecrets;
-use crate::attempt::script::{self, NoRequest, Scripted};
-use crate::attempt::sender::Response;
+use crate::attempt::script::{self, NoRequest};
+use crate::attempt::sender::{Response, SendError};
 use crate::attempt::span;
 use crate::attempt::subscription::Definition;
 use crate::context::Context;
@@ -21,13 +20,13 @@ use futures_util::FutureExt;
 use hooks_api::{ErrorKind, Outcome, SignatureRenewal};
 use hooks_core::event::Event;
 use hooks_http1::destination::{Blocked, ResolveError};
+use hooks_outgoing::{Draft, Label};
 use std::net::SocketAddr;
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::timeout_at;
-use url::Url;
 
 /// The subscription is confirmed again before sending if its last confirmation is older than this.
 const FRESH: Duration = Duration::from_millis(500);
@@ -37,10 +36,9 @@ const RESPONSE_LIMIT: usize = 1024;
 /// How long a delivery holds its claim before it looks for the provider's secret again.
 const SECRETS_INTERVAL: Duration = Duration::from_millis(500);
 
-/// A URL with its checked addresses, and the end of the attempt's time.
+/// The checked addresses of a URL, and the end of the attempt's time.
 #[derive(Debug)]
 pub struct Destination {
-    url: Url,
     addresses: Vec<SocketAddr>,
     deadline: tokio::time::Instant,
 }
@@ -235,7 +233,7 @@ async fn renew(
     context: &Context,
     job: &Job,
     event: &mut Event,
-    scripted: Option<&mut Scripted>,
+    scripted: Option<&mut Draft>,
 ) -> Result<Option<SignatureRenewal>, Halt> {
     let is_signed = scripted.as_ref().is_none_or(|scripted| scripted.keeps_signature);
     let Some(renewal) = job.definition.renewal.as_ref().filter(|_| is_signed) else { return Ok(None) };
@@ -264,7 +262,7 @@ pub async fn resolve(context: &Context, definition: &Definition) -> Result<Desti
     let late = |_| Ended::without_response(Outcome::Timeout, "the host name was not resolved in time");
     let resolved =
         timeout_at(deadline, policy.resolve(&url, &context.dependencies.resolver)).await.map_err(late)?;
-    Ok(Destination { addresses: resolved.map_err(without_address)?, url, deadline })
+    Ok(Destination { addresses: resolved.map_err(without_address)?, deadline })
 }
 
 fn without_address(error: ResolveError) -> Ended {
@@ -283,27 +281,27 @@ pub async fn compose<'a>(
     definition: &'a Definition,
     destination: &Destination,
     event: &Event,
-    scripted: Option<Scripted>,
+    scripted: Option<Draft>,
     label: Label<'_>,
 ) -> Result<Composed<'a>, Ended> {
     let shape = definition.shape.as_ref().map_err(|error| Ended::unsendable(&error.message))?;
     let draft = match scripted {
-        Some(scripted) => scripted.draft,
-        None => outgoing::draft(&destination.url, &definition.settings, shape, event)
-            .map_err(|error| Ended::unsendable(error.message))?,
+        Some(draft) => draft,
+        None => shape.draft(event).map_err(|error| Ended::unsendable(error.message))?,
     };
     let token = shape.credentials.token(context, &definition.config, destination.deadline).await;
     let token =
         token.map_err(|error| Ended::unsendable(format!("the OAuth2 token request failed: {error}")))?;
     let now = context.dependencies.clock.now();
-    let outgoing = outgoing::finish(draft, shape, token.as_deref(), event, label, now)
+    let outgoing = shape
+        .finish(draft, token.as_deref(), event, label, now)
         .map_err(|error| Ended::unsendable(error.message))?;
     Ok(Composed { outgoing, shape, config: &definition.config, token })
 }
 
 /// Sends the request and interprets the response. Returns None if its clearance no longer holds.
 pub async fn send(context: &Context, composed: Composed<'_>, destination: Destination) -> Option<Ended> {
-    let (Composed { outgoing, shape, config, token }, Destination { addresses, deadline, .. }) =
+    let (Composed { outgoing, shape, config, token }, Destination { addresses, deadline }) =
         (composed, destination);
     let response = match config.sender.send(outgoing, addresses, deadline, &context.cut).await {
         Ok(response) => response,

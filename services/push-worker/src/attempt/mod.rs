@@ -2,18 +2,15 @@
 
 pub mod backoff;
 pub mod config;
-pub(crate) mod connect;
 pub mod credentials;
 pub mod deliver;
 pub mod erasure_check;
-mod idle_connections;
 pub mod job;
 pub mod outcome;
 pub mod outgoing;
 pub mod renewal;
 pub mod script;
 pub mod sender;
-pub mod signing;
 mod span;
 pub mod subscription;
 pub mod test_requests;

@@ -1,14 +1,13 @@
 //! Sends a request to a checked address and reads the response.
 
-use crate::attempt::connect::{Connection, Connector, Route};
-pub use crate::attempt::connect::{SendError, TlsClient};
-use crate::attempt::idle_connections::Idle;
 use crate::attempt::outgoing::Outgoing;
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
-use hooks_api::ErrorKind;
+use hooks_api::{ErrorKind, FieldError};
 use hooks_core::config::PushSettings;
 use hooks_core::service::StartError;
+use hooks_http1::{ConnectError, Connection, Connector, Proxy, Route};
+use std::io;
 use std::net::SocketAddr;
 use std::pin::pin;
 use std::time::Duration;
@@ -23,6 +22,34 @@ const BODY_TIME: Duration = Duration::from_secs(2);
 /// it has seen the data that arrived in the meantime. The runtime reads its sockets before the next timer fires, so any
 /// short time is enough.
 const LAST_LOOK: Duration = Duration::from_millis(5);
+
+const TO_TRUST: &str = "if it is your own authority, add its certificate to the subscription's tls.ca, or to the \
+     push-workers' SSL_CERT_FILE";
+/// The settings of a subscription do not apply to the proxy.
+const TO_TRUST_PROXY: &str =
+    "if it is your own authority, add its certificate to the push-workers' SSL_CERT_FILE";
+
+/// Why there is no response.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum SendError {
+    #[error("{0}")]
+    Timeout(String),
+    #[error("{message}")]
+    Network { kind: Option<ErrorKind>, message: String },
+    /// The request could not be built.
+    #[error("{}", .0.message)]
+    Unsendable(FieldError),
+    /// The request was not written, because its clearance no longer holds.
+    #[error("the event may have been erased")]
+    Withheld,
+}
+
+impl SendError {
+    /// A network error of no known kind.
+    pub fn network(message: impl ToString) -> Self {
+        Self::Network { kind: None, message: message.to_string() }
+    }
+}
 
 /// A response with the beginning of its body.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -51,24 +78,38 @@ pub trait Sender: Send + Sync {
 #[derive(Debug)]
 pub struct HttpSender {
     connector: Connector,
-    idle: Idle,
+    /// Includes TLS and the proxy.
+    connect_timeout: Duration,
 }
 
 impl HttpSender {
     /// `push.proxy` is the only proxy that is used; the environment is ignored. Fails if its settings are invalid or if
     /// TLS cannot be set up.
     pub fn new(settings: &PushSettings) -> Result<Self, StartError> {
-        Ok(Self { connector: Connector::new(settings)?, idle: Idle::default() })
+        let tls = hooks_http1::tls().map_err(|error| format!("TLS cannot be set up: {error}"))?;
+        let proxied = settings.proxied()?;
+        let proxy = settings.proxy.as_deref().map(|url| Proxy::parse(url, proxied)).transpose();
+        let proxy = proxy
+            .map_err(|error| format!("push.proxy {error}; use one such as http://proxy.example.com:3128"))?;
+        Ok(Self { connector: Connector::new(tls, proxy), connect_timeout: settings.connect_timeout })
+    }
+
+    async fn connect(&self, route: &Route) -> Result<Connection, SendError> {
+        let late = |_| SendError::Timeout(format!("could not connect within {:?}", self.connect_timeout));
+        timeout(self.connect_timeout, self.connector.connect(route))
+            .await
+            .map_err(late)?
+            .map_err(failed_connection)
     }
 
     async fn exchange(
         &self,
-        mut outgoing: Outgoing,
+        outgoing: Outgoing,
         route: Route,
         deadline: Instant,
         cut: &CancellationToken,
     ) -> Result<Exchanged, SendError> {
-        let kept = self.idle.take(&route, |peer| self.connector.leads(&route, peer)).await;
+        let kept = self.connector.reuse(&route).await;
         let was_kept = kept.is_some();
         let Connection { stream, peer } = match kept {
             Some(connection) => connection,
@@ -76,7 +117,7 @@ impl HttpSender {
                 // Check the deadline first, so that no request is sent after it.
                 biased;
                 reason = ended(deadline, cut) => return Err(reason),
-                connected = self.connector.connect(&route) => connected?,
+                connected = self.connect(&route) => connected?,
             },
         };
         if let Some(clearance) = &outgoing.clearance {
@@ -86,8 +127,7 @@ impl HttpSender {
                 _ = ended(deadline, cut) => return Err(SendError::Withheld),
             }
         }
-        self.connector.adapt(&mut outgoing, &route);
-        let head = outgoing.request.head(&route.authority);
+        let head = self.connector.head(&outgoing.request, &route);
         let began = Instant::now();
         let mut sending = pin!(hooks_http1::send(stream, &head, &outgoing.request.body));
         let responded = tokio::select! {
@@ -102,7 +142,27 @@ impl HttpSender {
     }
 }
 
-fn failed_exchange(error: &std::io::Error, was_kept: bool) -> SendError {
+fn failed_connection(error: ConnectError) -> SendError {
+    let with_advice = |error: &ConnectError, advice: &str| match error {
+        ConnectError::Tls(cause) if hooks_http1::is_untrusted(cause) => format!("{error}; {advice}"),
+        _ => error.to_string(),
+    };
+    let kind = match &error {
+        // Any kind would blame the receiver.
+        ConnectError::Proxy(cause) => {
+            return SendError::network(format!("push.proxy: {}", with_advice(cause, TO_TRUST_PROXY)));
+        }
+        ConnectError::NoAddress | ConnectError::Unresolved(_) => Some(ErrorKind::Dns),
+        ConnectError::Tcp(_, cause) if cause.kind() == io::ErrorKind::ConnectionRefused => {
+            Some(ErrorKind::ConnectionRefused)
+        }
+        ConnectError::Tls(_) => Some(ErrorKind::Tls),
+        ConnectError::Tcp(..) | ConnectError::Tunnel(_) => None,
+    };
+    SendError::Network { kind, message: with_advice(&error, TO_TRUST) }
+}
+
+fn failed_exchange(error: &io::Error, was_kept: bool) -> SendError {
     match hooks_http1::client_certificate_problem(error) {
         Some(problem) => {
             SendError::Network { kind: Some(ErrorKind::Tls), message: format!("TLS failed: {problem}") }
@@ -130,7 +190,7 @@ struct Exchanged {
 
 impl Exchanged {
     /// Reads the body. The status is final, whatever the body does.
-    async fn finish(mut self, idle: &Idle, deadline: Instant, cut: &CancellationToken) -> Response {
+    async fn finish(mut self, connector: &Connector, deadline: Instant, cut: &CancellationToken) -> Response {
         let mut body = Vec::new();
         let end = deadline.min(Instant::now() + BODY_TIME);
         let whole = tokio::select! {
@@ -148,7 +208,7 @@ impl Exchanged {
             took: self.took,
         };
         if let Some(stream) = self.response.into_reusable(whole) {
-            idle.put(&self.route, Connection { stream, peer: self.peer });
+            connector.keep(&self.route, Connection { stream, peer: self.peer });
         }
         response
     }
@@ -163,10 +223,11 @@ impl Sender for HttpSender {
         cut: &'a CancellationToken,
     ) -> BoxFuture<'a, Result<Response, SendError>> {
         Box::pin(async move {
-            let route = Route::to(&outgoing.url, addresses).map_err(SendError::Unsendable)?;
+            let route = Route::to(&outgoing.url, addresses)
+                .map_err(|error| SendError::Unsendable(format!("the URL {error}").into()))?;
             let route = Route { tls_client: outgoing.tls.clone(), ..route };
             let exchanged = self.exchange(outgoing, route, deadline, cut).await?;
-            Ok(exchanged.finish(&self.idle, deadline, cut).await)
+            Ok(exchanged.finish(&self.connector, deadline, cut).await)
         })
     }
 }
@@ -191,7 +252,8 @@ mod tests {
         cut.cancel();
         let deadline = Instant::now() + Duration::from_secs(60);
         let exchanged = Exchanged { response, peer, route, took: Duration::ZERO };
-        let response = exchanged.finish(&Idle::default(), deadline, &cut).now_or_never().expect("at once");
+        let connector = Connector::new(hooks_http1::tls().expect("TLS"), None);
+        let response = exchanged.finish(&connector, deadline, &cut).now_or_never().expect("at once");
         assert_eq!((response.status, &response.body[..]), (200, &b"half"[..]));
     }
 }

@@ -1,10 +1,8 @@
 //! The data of a subscription that its attempts need.
 
 use crate::attempt::config::WorkerConfig;
-use crate::attempt::credentials::Credentials;
 use crate::attempt::outgoing::{Shape, without_query};
 use crate::attempt::renewal::Renewal;
-use crate::attempt::signing::Signing;
 use crate::context::Context;
 use crate::store::StoredDefinition;
 use hooks_api::FieldError;
@@ -70,9 +68,7 @@ fn shape(
     if let Some(source) = sources.get(&stored.source) {
         locations.extend(&Locations::from_verifier(&source.verifier));
     }
-    let secrets = secrets(stored, keyring)?;
-    let signing = Signing::read(&settings.signing, &secrets)?;
-    Ok(Shape { signing, secrets, locations, credentials: Credentials::new(settings)? })
+    Shape::new(settings, secrets(stored, keyring)?, locations)
 }
 
 fn secrets(stored: &StoredDefinition, keyring: &Keyring) -> Result<Vec<Secret>, FieldError> {

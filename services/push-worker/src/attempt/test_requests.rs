@@ -1,15 +1,15 @@
 //! Sends the tests that operators request. A test is a single request. It changes nothing but its own row.
 
-use crate::attempt::connect::SendError;
 use crate::attempt::deliver::{self as attempt, Ended};
-use crate::attempt::outgoing::Label;
 use crate::attempt::script;
+use crate::attempt::sender::SendError;
 use crate::attempt::subscription::Definition;
 use crate::context::Context;
 use crate::store::{self, Test};
 use bytes::Bytes;
 use hooks_core::db::{ListenState, StoreError};
 use hooks_core::event::Event;
+use hooks_outgoing::Label;
 use hooks_verify::{Message, Renewer};
 use std::sync::Arc;
 use std::time::{Duration, Instant};

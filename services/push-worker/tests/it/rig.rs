@@ -53,7 +53,7 @@ pub fn settings_context() -> SettingsContext {
         keyring: keyring(),
         policy,
         resolver: Arc::new(SystemResolver),
-        scripts: hooks_transform::Runner::new(),
+        scripts: hooks_outgoing::script::Runner::new(),
     }
 }
 

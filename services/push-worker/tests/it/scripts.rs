@@ -5,7 +5,7 @@ use hooks_api::SubscriptionId;
 use hooks_api::push::settings::NewSubscription;
 use hooks_core::Secret;
 use hooks_inspector::push::subscriptions;
-use hooks_push_worker::attempt::signing::hooks_signature;
+use hooks_outgoing::hooks_signature;
 use hooks_push_worker::store;
 use hooks_testkit::config::ConfigFile;
 use hooks_testkit::process::{Launch, Service, binary};
@@ -23,7 +23,7 @@ fn handler(statements: &str) -> String {
 
 pub fn with_script(receiver: &Receiver, name: &str, statements: &str) -> NewSubscription {
     // Saving a subscription checks its script in a child.
-    hooks_transform::use_executable(binary("hooks-push-worker"));
+    hooks_outgoing::script::use_executable(binary("hooks-push-worker"));
     let mut new = NewSubscription::new(name, SOURCE, &receiver.url(&format!("/{name}")));
     new.settings.transform = Some(handler(statements));
     new

@@ -39,10 +39,7 @@ async fn request_has_the_stored_body_and_new_signatures() {
     let event_id = plain.header("X-Hooks-Event-Id").expect("named").to_owned();
     let unix: i64 = signature["t=".len()..].split(',').next().expect("a time").parse().expect("a number");
     let secrets = [hooks_core::Secret::from("s3cret-example-of-16")];
-    assert_eq!(
-        signature,
-        hooks_push_worker::attempt::signing::hooks_signature(&secrets, unix, &event_id, &body)
-    );
+    assert_eq!(signature, hooks_outgoing::hooks_signature(&secrets, unix, &event_id, &body));
     let standard = &receiver.requests_to("/standard")[0];
     assert_eq!(standard.header("webhook-id"), Some(event_id.as_str()));
     assert!(standard.header("webhook-signature").is_some_and(|value| value.starts_with("v1,")));
@@ -108,10 +105,7 @@ async fn second_rotation_in_the_overlap_keeps_the_oldest_secret() {
     let unix: i64 = signature["t=".len()..].split(',').next().expect("a time").parse().expect("a number");
     let event_id = got.header("X-Hooks-Event-Id").expect("named");
     let secrets = ["the-newest-secret-of-all", "what-the-receiver-has"].map(Secret::from);
-    assert_eq!(
-        signature,
-        hooks_push_worker::attempt::signing::hooks_signature(&secrets, unix, event_id, &got.body)
-    );
+    assert_eq!(signature, hooks_outgoing::hooks_signature(&secrets, unix, event_id, &got.body));
     worker.stop().await;
 }
 

@@ -6,7 +6,7 @@ use hooks_core::day::Day;
 use hooks_core::db::{Connection, FromRow};
 use hooks_core::event::Event;
 use hooks_core::event_days::day_after;
-use hooks_verify::{Locations, is_proxy_header};
+use hooks_verify::Locations;
 use std::borrow::Cow;
 use time::OffsetDateTime;
 use tokio_postgres::{Error, Row};
@@ -162,8 +162,10 @@ pub struct DayQuery<'a> {
 pub struct Stored {
     pub event: Event,
     pub body_bytes: i64,
-    /// The headers that look like a proxy's, but that the source's scheme needs.
+    /// The headers that the source's scheme reads or signs.
     pub scheme_headers: Vec<String>,
+    /// The headers that hold the source's credential.
+    pub credential_headers: Vec<String>,
 }
 
 /// An event of a page. A stale one has neither headers nor body.
@@ -245,11 +247,12 @@ fn stored(row: &Row) -> Result<Stored, Error> {
         event.headers = masked;
     }
     event.target = locations.target(&event.target).into_bytes();
-    let names = event.headers.iter().map(|(name, _)| name);
-    let needed =
-        names.filter(|name| is_proxy_header(name) && !locations.is_added_by_proxy(name, &event.headers));
-    let scheme_headers = needed.map(|name| String::from_utf8_lossy(name).to_ascii_lowercase()).collect();
-    Ok(Stored { event, body_bytes: row.try_get("body_bytes")?, scheme_headers })
+    Ok(Stored {
+        event,
+        body_bytes: row.try_get("body_bytes")?,
+        credential_headers: locations.credential_headers(),
+        scheme_headers: locations.scheme_headers,
+    })
 }
 
 fn page_row(row: &Row) -> Result<PageRow, Error> {

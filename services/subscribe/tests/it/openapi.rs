@@ -36,8 +36,9 @@ async fn responses_have_the_documented_members() {
         let schema = &document["components"]["schemas"][name];
         let names = |value: &Value| value.as_object().expect(name).keys().cloned().collect::<BTreeSet<_>>();
         let (described, given) = (names(&schema["properties"]), names(response));
-        let optional =
-            BTreeSet::from(["body_ref", "body_bytes", "scheme_headers", "next"].map(str::to_owned));
+        let optional = BTreeSet::from(
+            ["body_ref", "body_bytes", "scheme_headers", "credential_headers", "next"].map(str::to_owned),
+        );
         assert!(given.is_subset(&described), "{name}: {given:?}");
         assert!(described.difference(&given).all(|left| optional.contains(left)), "{name}: {given:?}");
     }

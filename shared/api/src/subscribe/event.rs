@@ -49,10 +49,14 @@ pub struct Event<'a> {
     pub event_type: Option<Cow<'a, str>>,
     /// An operator requested this event again.
     pub replay: bool,
-    /// Headers that look like a proxy's, but that the provider's signature needs. Only if there are any.
+    /// The headers that the source's scheme reads or signs, in lower case. Only if there are any.
     #[serde(default, skip_serializing_if = "<[_]>::is_empty")]
     #[schema(value_type = Option<Vec<String>>)]
     pub scheme_headers: Cow<'a, [String]>,
+    /// The headers that hold the source's credential, in lower case. Only if there are any.
+    #[serde(default, skip_serializing_if = "<[_]>::is_empty")]
+    #[schema(value_type = Option<Vec<String>>)]
+    pub credential_headers: Cow<'a, [String]>,
 }
 
 impl Event<'_> {
@@ -81,6 +85,7 @@ impl Event<'_> {
             event_type: self.event_type.map(owned),
             replay: self.replay,
             scheme_headers: owned(self.scheme_headers),
+            credential_headers: owned(self.credential_headers),
         }
     }
 }

@@ -10,7 +10,7 @@ pub(super) fn pairs(text: &[u8], hides: impl Fn(&str) -> bool) -> Vec<u8> {
         .split(|b| *b == b'&')
         .map(|pair| match pair.iter().position(|b| *b == b'=') {
             Some(at) if hides(&String::from_utf8_lossy(&form::decode(&pair[..at]))) => {
-                [&pair[..=at], MASK].concat()
+                [&pair[..=at], MASK.as_bytes()].concat()
             }
             _ => pair.to_vec(),
         })

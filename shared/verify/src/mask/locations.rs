@@ -19,7 +19,7 @@ const PROXY_HEADERS: [&str; 3] = ["cdn-loop", "forwarded", "x-original-uri"];
 const PROXY_PREFIXES: [&str; 2] = ["cf-", "x-forwarded-"];
 
 /// Whether a header describes the way to the relay, not the event.
-pub fn is_proxy_header(name: &[u8]) -> bool {
+fn is_proxy_header(name: &[u8]) -> bool {
     let starts_with = |prefix: &&str| name.get(..prefix.len()).is_some_and(|start| is(start, prefix));
     PROXY_HEADERS.iter().any(|known| is(name, known)) || PROXY_PREFIXES.iter().any(starts_with)
 }
@@ -61,6 +61,12 @@ impl Locations {
         Self { credentials: credentials(verifier), scheme_headers: scheme_headers(verifier) }
     }
 
+    /// The locations as a stream message names them. Its query is already masked.
+    pub fn from_headers(credential_headers: &[String], scheme_headers: Vec<String>) -> Self {
+        let credentials = credential_headers.iter().map(|name| format!("header:{name}")).collect();
+        Self { credentials, scheme_headers }
+    }
+
     /// Adds the locations of another verifier.
     pub fn extend(&mut self, other: &Self) {
         self.credentials.extend_from_slice(&other.credentials);
@@ -74,6 +80,17 @@ impl Locations {
     /// Whether the source's own credential is in this header.
     pub fn is_credential_header(&self, name: &[u8]) -> bool {
         self.has_credential("header:", name)
+    }
+
+    /// The names of the headers that hold the source's own credential, in lower case.
+    pub fn credential_headers(&self) -> Vec<String> {
+        let names = self.credentials.iter().filter_map(|place| place.strip_prefix("header:"));
+        names.map(str::to_ascii_lowercase).collect()
+    }
+
+    /// Whether a header holds the source's credential, or its name suggests one.
+    pub fn hides_header(&self, name: &[u8]) -> bool {
+        self.is_credential_header(name) || is_sensitive_header(&String::from_utf8_lossy(name))
     }
 
     /// Whether a query parameter holds the source's credential, or its name suggests one.
@@ -100,8 +117,8 @@ impl Locations {
     /// `target` is the path and query as received.
     pub fn masked_headers(&self, target: &[u8], headers: &[Header]) -> Vec<Header> {
         let mask = |name: &[u8], value: &[u8]| {
-            if self.is_credential_header(name) || is_sensitive_header(&String::from_utf8_lossy(name)) {
-                return Some(MASK.to_vec());
+            if self.hides_header(name) {
+                return Some(MASK.into());
             }
             // Proxies repeat the URL in headers such as X-Original-Uri.
             let masked = self.target(value);
@@ -174,7 +191,7 @@ impl Locations {
             return masked;
         }
         let mask = |name: &[u8], value: &[u8]| match is_secret(name) {
-            true => Some(MASK.to_vec()),
+            true => Some(MASK.into()),
             // Cloudflare Access repeats its token in a cookie.
             false => is(name, "cookie").then(|| without(value, secrets.iter().copied())),
         };
@@ -195,7 +212,7 @@ fn basic_password(value: &[u8]) -> Option<Vec<u8>> {
 
 fn without<'s>(text: &[u8], secrets: impl Iterator<Item = &'s [u8]>) -> Vec<u8> {
     let long = secrets.filter(|secret| secret.len() >= MIN_SECRET_LENGTH);
-    long.fold(text.to_vec(), |text, secret| replace(&text, secret, MASK))
+    long.fold(text.to_vec(), |text, secret| replace(&text, secret, MASK.as_bytes()))
 }
 
 /// Copies the headers only if `change` returns another value for one of them.

@@ -1,9 +1,13 @@
-//! Masks credentials in a request before it is shown to users.
+//! Masks credentials before they are shown to users. [`Locations`] finds them in a stored event by their place, and
+//! [`Secrets`] finds them in any text by their value.
 
 mod body;
 pub(crate) mod credentials;
 pub(crate) mod locations;
 mod scripts;
+mod secrets;
+
+pub use secrets::{Secrets, masked};
 
 use crate::ExposeSecret as _;
 use crate::Secret;
@@ -22,8 +26,8 @@ use memchr::memmem;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_encode};
 use std::sync::LazyLock;
 
-/// Replaces each credential.
-pub(super) const MASK: &[u8] = b"***";
+/// Replaces each credential, in every interface.
+pub const MASK: &str = "***";
 
 /// Each masked field of a multipart form costs a pass over the body.
 const MAX_MASKED_FIELDS: usize = 200;
@@ -47,7 +51,7 @@ pub fn credentials(request: &mut OwnedRequest, settings: &Settings, others: &[Se
     for (name, value) in fields.iter().take(MAX_MASKED_FIELDS) {
         if hides_field(&String::from_utf8_lossy(name)) && !value.is_empty() {
             let part = |value: &[u8]| [b"\r\n\r\n", value, b"\r\n--"].concat();
-            request.body = replace(&request.body, &part(value), &part(MASK));
+            request.body = replace(&request.body, &part(value), &part(MASK.as_bytes()));
         }
     }
     let locations = Locations::from_verifier(&settings.verifier);
@@ -56,7 +60,7 @@ pub fn credentials(request: &mut OwnedRequest, settings: &Settings, others: &[Se
     for (name, value) in &mut request.headers {
         let name = String::from_utf8_lossy(name);
         if is_sensitive_header(&name) || selectors.iter().any(|selector| is_header(selector, &name)) {
-            *value = MASK.to_vec();
+            *value = MASK.into();
         }
     }
     request.target = masked_target(&request.target, |name| {
@@ -74,7 +78,7 @@ pub fn credentials(request: &mut OwnedRequest, settings: &Settings, others: &[Se
     // A credential without a name, such as a list item, cannot be found by name. Mask the whole body.
     request.body = match pointers.map(Pointer::last_name).collect::<Option<Vec<&str>>>() {
         Some(names) => body::json(&request.body, |name| is_sensitive_field(name) || names.contains(&name)),
-        None => MASK.to_vec(),
+        None => MASK.into(),
     };
     // Short texts also appear by chance. Masking them would reveal the secret.
     let own = settings.all_secrets();
@@ -87,11 +91,6 @@ pub fn credentials(request: &mut OwnedRequest, settings: &Settings, others: &[Se
     // The cut may have split a secret, so drop as many bytes as the longest one has.
     let whole = request.body.len() - if cut { longest.min(request.body.len()) } else { 0 };
     request.body.truncate(whole.min(keep));
-}
-
-/// Path and query for users, without the values of parameters whose name suggests a credential.
-pub fn target(target: &[u8]) -> String {
-    masked_target(&String::from_utf8_lossy(target), is_sensitive_parameter)
 }
 
 pub(super) fn masked_target(target: &str, hides: impl Fn(&str) -> bool) -> String {
@@ -115,7 +114,7 @@ pub(super) const MIN_SECRET_LENGTH: usize = 8;
 fn mask_everywhere(request: &mut OwnedRequest, secret: &[u8]) {
     let mask = |text: &mut Vec<u8>| {
         if memmem::find(text, secret).is_some() {
-            *text = replace(text, secret, MASK);
+            *text = replace(text, secret, MASK.as_bytes());
         }
     };
     mask(&mut request.body);
@@ -129,7 +128,7 @@ fn mask_everywhere(request: &mut OwnedRequest, secret: &[u8]) {
 const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.').remove(b'~');
 
 /// The secret as it appears in plain text, URLs, forms and JSON.
-pub fn spellings(secret: &str) -> Vec<Vec<u8>> {
+fn spellings(secret: &str) -> Vec<Vec<u8>> {
     let percent = percent_encode(secret.as_bytes(), RESERVED).to_string();
     let every = percent_encode(secret.as_bytes(), NON_ALPHANUMERIC).to_string();
     let mut all = vec![secret.to_owned(), percent.replace("%20", "+"), percent, every, json::escaped(secret)];
@@ -166,6 +165,7 @@ mod tests {
 
     #[test]
     fn only_telling_parameters_are_masked_without_settings() {
+        let target = |target: &[u8]| Locations::default().target(target);
         assert_eq!(target(b"/ingest/try?key=abc&a=%2F&K%65y=x"), "/ingest/try?key=***&a=%2F&K%65y=***");
         assert_eq!(target(b"/ingest/try"), "/ingest/try");
     }

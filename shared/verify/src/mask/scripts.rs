@@ -1,7 +1,8 @@
 //! What a transformation script may see of a stored request, and what its changes do to the provider's signature.
 
-use super::credentials::is_sensitive_header;
+use super::MASK;
 use super::locations::Locations;
+use memchr::memmem;
 
 type Header = (Vec<u8>, Vec<u8>);
 
@@ -10,12 +11,14 @@ impl Locations {
     /// one. `target` and `headers` are those of the stored event.
     pub fn hidden_from_scripts(&self, target: &[u8], headers: &[Header]) -> impl Fn(&[u8]) -> bool + Sync {
         let masked = self.without_proxy_secrets(target, headers);
-        let changed = headers.iter().zip(masked.iter()).filter(|(old, new)| old != new);
-        let with_copies: Vec<&[u8]> = changed.map(|((name, _), _)| name.as_slice()).collect();
+        // Looks for the mask and not for a change, because the copies in a stream message are already masked.
+        let copies = headers
+            .iter()
+            .zip(masked.iter())
+            .filter(|(_, (_, value))| memmem::find(value, MASK.as_bytes()).is_some());
+        let with_copies: Vec<&[u8]> = copies.map(|((name, _), _)| name.as_slice()).collect();
         move |name| {
-            self.is_credential_header(name)
-                || is_sensitive_header(&String::from_utf8_lossy(name))
-                || with_copies.iter().any(|known| known.eq_ignore_ascii_case(name))
+            self.hides_header(name) || with_copies.iter().any(|known| known.eq_ignore_ascii_case(name))
         }
     }
 

@@ -5,6 +5,7 @@ use bytes::Bytes;
 use hooks_api::subscribe::{Body, Event};
 use hooks_api::{FieldError, Timestamp};
 use hooks_core::event::Header;
+use hooks_verify::Locations;
 use sha2::{Digest, Sha256};
 use std::borrow::Cow;
 
@@ -33,8 +34,8 @@ pub struct Message {
     pub method: String,
     pub path: String,
     pub headers: Vec<Header>,
-    /// Headers that look like a proxy's, but that the provider's signature needs.
-    pub scheme_headers: Vec<String>,
+    /// The headers with the source's credentials and signature.
+    pub locations: Locations,
     pub body: MessageBody,
     pub body_sha256: String,
     /// The original JSON.
@@ -65,12 +66,28 @@ impl Message {
             method: event.method.into_owned(),
             path: event.path.into_owned(),
             headers: event.header_list.0.into_owned(),
-            scheme_headers: event.scheme_headers.into_owned(),
+            locations: Locations::from_headers(&event.credential_headers, event.scheme_headers.into_owned()),
             body,
             body_sha256: event.body_sha256,
             raw: raw.to_owned(),
             read_at: SleepAwareInstant::now(),
         })
+    }
+
+    /// What the request to a target is built from.
+    pub fn outgoing<'a>(&'a self, body: &'a Bytes) -> hooks_outgoing::Event<'a> {
+        hooks_outgoing::Event {
+            source: &self.source,
+            sequence: self.sequence,
+            id: &self.event_id,
+            provider_id: &self.delivery_id,
+            event_type: self.event_type.as_deref(),
+            method: &self.method,
+            target: self.path.as_bytes(),
+            headers: &self.headers,
+            body,
+            locations: &self.locations,
+        }
     }
 
     pub fn body_bytes(&self) -> u64 {

@@ -2,10 +2,10 @@
 
 use super::cursor::CursorFile;
 use super::run::{LONG_OUTAGE, Progress, Run};
+use crate::client::receiver::{Client, Target, Trust};
 use crate::client::stream::SleepAwareInstant;
-use crate::client::target::{Client, Target, Trust};
 use crate::client::{Endpoint, ServiceKind};
-use crate::forwarding::{Forwarder, Report, Rule};
+use crate::forwarding::{Forwarder, Report, Rule, unchanged};
 use crate::output::Screen;
 use hooks_api::push::settings::Start;
 use hooks_core::Secret;
@@ -24,9 +24,10 @@ fn run(relay: &Relay, port: u16) -> Run {
     let endpoint =
         Endpoint::new(ServiceKind::Subscribe, url, Some(Secret::from(TOKEN))).expect("an endpoint");
     let target = Target::parse(&format!("127.0.0.1:{port}")).expect("a target");
+    let plan = unchanged(&target);
     let client = Client::new(target, Duration::from_secs(30), &Trust::System).expect("a client");
     Run {
-        forwarder: Forwarder::new(endpoint.clone(), client, None),
+        forwarder: Forwarder::new(endpoint.clone(), client, plan, None),
         endpoint,
         cursor: CursorFile::at(relay.config.dir().join("cursor")),
         report: Report::new(Screen::plain(false), "demo", String::new()),

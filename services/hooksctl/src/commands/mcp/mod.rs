@@ -12,7 +12,7 @@ mod summary;
 mod tools;
 
 use crate::args::{Global, SendOptions};
-use crate::client::target::Target;
+use crate::client::receiver::Target;
 use crate::error::CommandError;
 use anyhow::Result;
 use rmcp::ServiceExt as _;

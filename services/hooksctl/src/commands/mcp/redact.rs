@@ -4,15 +4,14 @@ use crate::client::stream::Message;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use hooks_http1::Request;
-use hooks_verify::mask::spellings;
+use hooks_verify::mask::Secrets;
 
-const MASK: &str = "***";
 /// Masking shorter values would damage ordinary words.
 const MIN_SECRET_BYTES: usize = 6;
 
 /// The start of a response as text, without the values of the request's headers and query.
 ///
-/// Any header can hold a source's credential, and subscribe does not say which. So only known ones stay visible.
+/// Any header can hold a credential, also one of `--header`. So only known ones stay visible.
 pub fn response(excerpt: &[u8], request: &Request, event: &Message) -> String {
     let headers = request.headers.iter().filter(|(name, _)| !is_public(name));
     let headers = headers.map(|(_, value)| String::from_utf8_lossy(value).into_owned());
@@ -41,22 +40,10 @@ fn parts(value: &str) -> Vec<String> {
 }
 
 fn masked(text: &str, values: impl Iterator<Item = String>) -> String {
-    // PHP escapes slashes in JSON.
-    let secrets = values
-        .flat_map(|value| parts(&value))
-        .flat_map(|part| spellings(&part).into_iter().chain([part.replace('/', "\\/").into_bytes()]));
-    let secrets = secrets.filter_map(|secret| String::from_utf8(secret).ok());
-    let mut secrets: Vec<String> = secrets.filter(|secret| secret.len() >= MIN_SECRET_BYTES).collect();
-    // Longest first, because one can contain another.
-    secrets.sort_by_key(|secret| std::cmp::Reverse(secret.len()));
-    let text = secrets.iter().fold(text.to_owned(), |text, secret| text.replace(secret, MASK));
-    // The excerpt can end inside a secret.
-    let is_start =
-        |rest: &str| rest.len() >= MIN_SECRET_BYTES && secrets.iter().any(|secret| secret.starts_with(rest));
-    match text.char_indices().find(|(at, _)| is_start(&text[*at..])) {
-        Some((at, _)) => format!("{}{MASK}", &text[..at]),
-        None => text,
-    }
+    let mut secrets = Secrets::default();
+    let parts = values.flat_map(|value| parts(&value));
+    parts.filter(|part| part.len() >= MIN_SECRET_BYTES).for_each(|part| secrets.add(&part));
+    secrets.mask(text)
 }
 
 #[cfg(test)]

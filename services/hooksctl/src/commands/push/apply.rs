@@ -15,7 +15,7 @@ use hooks_api::push::settings::NewSubscription;
 use hooks_api::{FieldError, SubscriptionId};
 use hooks_core::config::{self, Config, SYSTEM_SOURCE, Service, declared};
 use hooks_http1::Pem;
-use hooks_transform::Runner;
+use hooks_outgoing::script::Runner;
 use serde::Serialize;
 use serde_json::{Map, Value, json};
 use std::path::{Path, PathBuf};

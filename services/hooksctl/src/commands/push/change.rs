@@ -5,7 +5,7 @@ use super::settings::Settings;
 use super::show;
 use crate::args::Global;
 use crate::client::Inspector;
-use crate::client::target::spelled_out;
+use crate::client::receiver::spelled_out;
 use crate::error::CommandError;
 use crate::output::confirm::confirm;
 use crate::output::fields::json_line;

@@ -4,7 +4,7 @@ mod sample;
 
 use crate::args::{Global, read_data, value};
 use crate::client::definition::{self, Definition, Origin};
-use crate::client::target::{Client, Target, TargetResponse, Trust};
+use crate::client::receiver::{Client, Target, TargetResponse, Trust};
 use crate::client::{Endpoint, no_response, signing};
 use crate::dev::discovery::DevFolder;
 use crate::error::CommandError;

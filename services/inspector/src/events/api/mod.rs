@@ -4,7 +4,6 @@ pub mod live;
 
 use super::search::{Search, completion};
 use super::{EventFilter, list as list_events};
-use crate::event_log::schemes::MASK;
 use crate::event_log::store::erased::{self, ErasedEvent};
 use crate::event_log::store::events::{EventRow, ListPosition};
 use crate::http::error::Error;
@@ -20,6 +19,7 @@ use hooks_api::push::Delivery;
 use hooks_api::{Page, Timestamp};
 use hooks_core::db::Connection;
 use hooks_core::event::{Event, header};
+use hooks_verify::mask::MASK;
 use time::OffsetDateTime;
 
 /// Longer bodies are not part of the event. Clients fetch them from `body_url`.

@@ -1,8 +1,8 @@
 //! A stored request as a command for a shell.
 
-use crate::event_log::schemes::MASK;
 use crate::http::RequestContext;
 use hooks_core::event::Event;
+use hooks_verify::mask::MASK;
 use maud::{Markup, html};
 
 /// A longer body goes into the command as a file.

@@ -3,7 +3,6 @@
 use super::curl;
 use super::detail_data::{EventData, MAX_BODY};
 use super::tree::ValueLinks;
-use crate::event_log::schemes::MASK;
 use crate::events::api::content_type;
 use crate::http::RequestContext;
 use crate::ui::body::{self, View};
@@ -12,6 +11,7 @@ use crate::ui::json::Json;
 use crate::ui::links::EVENT_FILTERS;
 use crate::ui::words::size;
 use hooks_core::event::Event;
+use hooks_verify::mask::MASK;
 use maud::{Markup, html};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -1,7 +1,6 @@
 //! Lists, shows, replays and cancels deliveries.
 
 use super::subscriptions::old_signature;
-use crate::event_log::schemes::MASK;
 use crate::http::RequestContext;
 use crate::http::caller::VisibleSources;
 use crate::http::error::Error;
@@ -15,6 +14,7 @@ use hooks_api::push::{
 use hooks_api::{DeliveryId, DeliveryState, Page, Timestamp};
 use hooks_core::db::Connection;
 use hooks_http1::destination::origin;
+use hooks_verify::mask::Secrets;
 
 /// Where a page begins: the sequence in lists of one subscription, else the id.
 type Key = (Option<i64>, Option<DeliveryId>);
@@ -96,14 +96,13 @@ pub async fn details(
 fn as_seen(context: &RequestContext, mut detail: DeliveryDetail) -> DeliveryDetail {
     if !context.caller.is_admin() {
         for attempt in &mut detail.attempt_history {
-            // Many servers repeat the path in their error pages, in any encoding, so its parts are masked one by one.
             let url = std::mem::take(&mut attempt.url);
             attempt.url = origin(&url);
-            let parts = url.splitn(4, '/').nth(3).unwrap_or_default().split(['/', '?', '&', '=']);
             if let Some(response) = &mut attempt.response {
-                parts
-                    .filter(|part| part.len() >= 6)
-                    .for_each(|part| response.0 = response.0.replace(part, MASK));
+                // Many servers repeat the path in their error pages.
+                let mut secrets = Secrets::default();
+                secrets.add_target(url.splitn(4, '/').nth(3).unwrap_or_default());
+                response.0 = secrets.mask(&response.0);
             }
         }
     }

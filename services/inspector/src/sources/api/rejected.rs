@@ -28,7 +28,7 @@ pub async fn show(context: RequestContext) -> Result<Json<RejectedRequestDetail>
     Ok(Json(RejectedRequestDetail {
         rejected,
         target: schemes.shown_target(source, &request.target),
-        headers: request.headers.iter().map(|header| schemes.shown(source, header)).collect(),
+        headers: schemes.shown_headers(source, &request.target, &request.headers),
         remote_addr: request.remote_addr,
         body_base64: STANDARD.encode(&request.body),
     }))

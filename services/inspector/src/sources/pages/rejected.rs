@@ -1,6 +1,5 @@
 //! Rejected requests and why they were rejected. Only for administrators, because such a request can contain anything.
 
-use crate::event_log::schemes::MASK;
 use crate::http::error::Error;
 use crate::http::{RequestContext, Response, encode, paging};
 use crate::sources::store;
@@ -12,6 +11,7 @@ use crate::ui::list_controls::{choose, states};
 use crate::ui::words::{Tone, full, prose, sentence_case, size, when};
 use hooks_api::sources::RejectedRequest;
 use hooks_core::event::header;
+use hooks_verify::mask::MASK;
 use maud::{Markup, html};
 
 /// The rejected requests of all sources, or of one.
@@ -200,8 +200,7 @@ fn facts(context: &RequestContext, source: &str, rejection: &RejectedRequest, re
 fn headers(context: &RequestContext, source: &str, request: &Request) -> Markup {
     html! { div.card.scroll { table.rows {
         thead { tr { th { "Name" } th { "Value" } } }
-        tbody { @for header in &request.headers {
-            @let (name, value) = context.state.schemes.shown(source, header);
+        tbody { @for (name, value) in context.state.schemes.shown_headers(source, &request.target, &request.headers) {
             tr {
                 td.lead.name { code { (name) } }
                 td.wrap {

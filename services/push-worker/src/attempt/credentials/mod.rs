@@ -1,28 +1,24 @@
 //! What a subscription proves its identity with: headers, a password, an OAuth2 token or a client certificate.
 
-mod echo;
 mod oauth2;
 mod token_cache;
 
 pub use token_cache::Token;
 
 use crate::attempt::config::WorkerConfig;
-use crate::attempt::connect::TlsClient;
 use crate::context::Context;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use echo::Secrets;
 use hooks_api::FieldError;
 use hooks_api::push::encrypted::{BasicAuth, Headers, SecretText, Tls};
 use hooks_api::push::settings::Settings;
-use hooks_http1::{Pem, PemError, Request};
+use hooks_core::Secret;
+use hooks_http1::{Pem, PemError, TlsClient};
+use hooks_verify::mask::{self, Secrets};
 pub use oauth2::TokenError;
 use std::sync::Arc;
 use token_cache::TokenCache;
 use tokio::time::Instant;
-
-/// Shorter parts of a URL, such as `hooks` or `v1`, are not credentials and appear in messages by chance. In bytes.
-pub const MIN_URL_SECRET_LENGTH: usize = 6;
 
 /// The settings `headers`, `basic_auth`, `oauth2` and `tls`, ready for use. An edit of the subscription replaces them,
 /// and so discards its token, TLS sessions and connections.
@@ -47,6 +43,7 @@ impl Credentials {
             secrets.add(&format!("{username}:{}", password.expose()));
         }
         headers.values().for_each(|value| secrets.add_header(value.expose()));
+        // The inspector masks the path for members. It cannot mask the query, which attempts do not store.
         secrets.add_query(&settings.url);
         let pem = settings.tls.as_ref().map(pem);
         let tls = pem.map(|pem| tls_client(pem.connector())).transpose()?;
@@ -72,14 +69,9 @@ impl Credentials {
         Box::pin(cache.get(client.request_token(context, config, deadline), deadline)).await.map(Some)
     }
 
-    /// Sets the headers and the authorization. They replace what the sender or a script has set.
-    pub fn add_to(&self, request: &mut Request, token: Option<&Token>) {
-        for (name, value) in &self.headers {
-            request.set(name, value.expose());
-        }
-        if let Some(token) = token {
-            request.set("Authorization", &format!("Bearer {}", token.value.expose()));
-        }
+    /// The headers for every request.
+    pub fn headers(&self) -> Vec<(String, Secret)> {
+        self.headers.iter().map(|(name, value)| (name.clone(), value.expose().into())).collect()
     }
 
     /// Reports that the receiver has responded to this token with status 401.
@@ -91,7 +83,7 @@ impl Credentials {
 
     /// The first `limit` bytes of a response body, with `***` in place of the credentials of its request.
     pub fn masked(&self, body: &[u8], limit: usize, token: Option<&Token>) -> Vec<u8> {
-        echo::masked(
+        mask::masked(
             body,
             limit,
             [Some(&self.secrets), token.map(|token| &token.secrets)].into_iter().flatten(),

@@ -1,15 +1,15 @@
 //! Requests tokens with the client credentials grant (RFC 6749, section 4.4).
 
-use super::echo::{self, Secrets};
 use super::{Token, basic};
 use crate::attempt::config::WorkerConfig;
-use crate::attempt::connect::{SendError, TlsClient};
-use crate::attempt::outgoing::{Outgoing, USER_AGENT};
-use crate::attempt::sender::Response;
+use crate::attempt::outgoing::Outgoing;
+use crate::attempt::sender::{Response, SendError};
 use crate::context::Context;
 use hooks_api::push::encrypted::{ClientAuth, OAuth2};
 use hooks_http1::destination::ResolveError;
-use hooks_http1::{Request, request_target};
+use hooks_http1::{Request, TlsClient, request_target};
+use hooks_outgoing::USER_AGENT;
+use hooks_verify::mask::Secrets;
 use serde_json::Value;
 use std::time::Duration;
 use tokio::time::{Instant, timeout_at};
@@ -115,8 +115,7 @@ impl Client {
         let mut secrets = Secrets::default();
         secrets.add(self.settings.client_secret.expose());
         secrets.add_header(&self.authorization());
-        let masked = echo::masked(code.as_bytes(), MAX_CODE_BYTES, [&secrets].into_iter());
-        String::from_utf8(masked).ok().filter(|_| is_code)
+        is_code.then(|| secrets.mask(code))
     }
 }
 

@@ -1,8 +1,8 @@
 //! Caches the OAuth2 token of one subscription, or the failure to get it.
 
 use super::TokenError;
-use super::echo::Secrets;
 use hooks_api::push::encrypted::SecretText;
+use hooks_verify::mask::Secrets;
 use parking_lot::Mutex;
 use std::sync::Arc;
 use std::time::Duration;

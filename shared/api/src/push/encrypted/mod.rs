@@ -12,7 +12,7 @@ use std::fmt;
 use utoipa::ToSchema;
 
 /// Replaces a secret in responses. In a request, it keeps the stored secret.
-pub const MASK: &str = "***";
+pub use hooks_verify::mask::MASK;
 
 /// A secret. Responses show `***`. Send `***` to keep the stored value.
 // `Debug` hides the value, but `Serialize` writes it: clients send it, and the inspector encrypts it.

@@ -1,0 +1,9 @@
+//! Sends requests byte for byte to one receiver, the target of `--to`.
+
+mod address;
+mod client;
+mod trust;
+
+pub use address::{Target, spelled_out};
+pub use client::{Client, TargetError, TargetResponse};
+pub use trust::Trust;

@@ -1,0 +1,358 @@
+//! Opens and reuses connections to receivers, either to given addresses or through a proxy.
+
+use crate::pool::{Connection, Key, Pool};
+use crate::proxied::Proxied;
+use crate::stream::{Io, Stream, secure};
+use crate::{Request, send};
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use futures_util::StreamExt;
+use futures_util::stream::FuturesUnordered;
+use std::io;
+use std::net::SocketAddr;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+use tokio::net::{TcpStream, lookup_host};
+use tokio::time::sleep;
+use tokio_rustls::TlsConnector;
+use url::Url;
+
+/// How long to wait for one address before also trying the next (RFC 8305, section 5).
+const HEAD_START: Duration = Duration::from_millis(300);
+
+/// TLS settings for some of the routes. Clones share their connections and sessions, and nothing else does.
+#[derive(Clone, derive_more::Debug)]
+pub struct TlsClient {
+    /// Unique in this process. Part of the key of idle connections.
+    id: u64,
+    #[debug(skip)]
+    connector: TlsConnector,
+}
+
+impl TlsClient {
+    /// A client that shares no connection with any other.
+    pub fn new(connector: TlsConnector) -> Self {
+        static NEXT_ID: AtomicU64 = AtomicU64::new(0);
+        Self { id: NEXT_ID.fetch_add(1, Ordering::Relaxed), connector }
+    }
+}
+
+/// Why a URL names no server. The URL is not quoted, because it may contain a password.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+pub enum InvalidUrl {
+    /// It cannot be parsed.
+    #[error("is not a URL")]
+    Syntax,
+    /// It has another scheme.
+    #[error("is not an http or https URL")]
+    Scheme,
+}
+
+/// The destination of a request.
+#[derive(Debug, Clone)]
+pub struct Route {
+    /// Whether the scheme is `https`.
+    pub tls: bool,
+    /// None uses the settings of the [`Connector`]. Always None for the route to the proxy.
+    pub tls_client: Option<TlsClient>,
+    /// A host name, or an address without brackets.
+    pub host: String,
+    /// The port of the URL, or the default of its scheme.
+    pub port: u16,
+    /// The value of the `Host` header.
+    pub authority: String,
+    /// The addresses that the caller has resolved and checked. The host name is not resolved again.
+    pub addresses: Vec<SocketAddr>,
+}
+
+impl Route {
+    /// The route to the server of `url`.
+    ///
+    /// # Errors
+    /// When the scheme is not `http` or `https`.
+    pub fn to(url: &Url, addresses: Vec<SocketAddr>) -> Result<Self, InvalidUrl> {
+        let ("http" | "https", Some(host), Some(port)) =
+            (url.scheme(), url.host_str(), url.port_or_known_default())
+        else {
+            return Err(InvalidUrl::Scheme);
+        };
+        let authority = url.port().map_or_else(|| host.to_owned(), |port| format!("{host}:{port}"));
+        let host = host.trim_start_matches('[').trim_end_matches(']').to_owned();
+        Ok(Self { tls: url.scheme() == "https", tls_client: None, host, port, authority, addresses })
+    }
+
+    fn key(&self) -> Key {
+        (self.tls, self.host.clone(), self.port, self.tls_client.as_ref().map(|client| client.id))
+    }
+}
+
+/// Why a connection could not be opened.
+#[derive(Debug, thiserror::Error)]
+pub enum ConnectError {
+    /// The route has no address.
+    #[error("the host has no address")]
+    NoAddress,
+    /// No address has accepted. This is the one that failed last.
+    #[error("cannot connect to {0}: {1}")]
+    Tcp(SocketAddr, io::Error),
+    /// The handshake failed.
+    #[error("TLS failed: {0}")]
+    Tls(io::Error),
+    /// The name of the proxy did not resolve.
+    #[error("cannot resolve its host: {0}")]
+    Unresolved(io::Error),
+    /// The proxy opened no tunnel.
+    #[error("{0}")]
+    Tunnel(io::Error),
+    /// The failure is the proxy's, not the receiver's.
+    #[error("proxy: {0}")]
+    Proxy(Box<ConnectError>),
+}
+
+/// An HTTP proxy.
+#[derive(derive_more::Debug)]
+pub struct Proxy {
+    route: Route,
+    /// The value of the header `Proxy-Authorization`.
+    #[debug(skip)]
+    credentials: Option<String>,
+    hosts: Proxied,
+}
+
+impl Proxy {
+    /// The proxy at this URL, which may have a user and a password. It is used for `hosts`.
+    ///
+    /// # Errors
+    /// When the text is not an http or https URL.
+    pub fn parse(text: &str, hosts: Proxied) -> Result<Self, InvalidUrl> {
+        let url = Url::parse(text).map_err(|_| InvalidUrl::Syntax)?;
+        let route = Route::to(&url, Vec::new())?;
+        let decoded = |text: &str| percent_encoding::percent_decode_str(text).collect::<Vec<u8>>();
+        let credentials = (!url.username().is_empty() || url.password().is_some()).then(|| {
+            let pair = [&decoded(url.username())[..], b":", &decoded(url.password().unwrap_or_default())];
+            format!("Basic {}", STANDARD.encode(pair.concat()))
+        });
+        Ok(Self { route, credentials, hosts })
+    }
+}
+
+/// Opens connections, and keeps idle ones for a few seconds. The caller sets timeouts.
+#[derive(derive_more::Debug)]
+pub struct Connector {
+    #[debug(skip)]
+    tls: TlsConnector,
+    proxy: Option<Proxy>,
+    pool: Pool,
+}
+
+impl Connector {
+    /// `tls` applies to the proxy, and to routes without their own client. The environment names no proxy.
+    pub fn new(tls: TlsConnector, proxy: Option<Proxy>) -> Self {
+        Self { tls, proxy, pool: Pool::default() }
+    }
+
+    fn proxy_for(&self, route: &Route) -> Option<&Proxy> {
+        self.proxy.as_ref().filter(|proxy| proxy.hosts.includes(&route.host))
+    }
+
+    /// Takes an idle connection that leads to one of the route's addresses, or to its proxy.
+    pub async fn reuse(&self, route: &Route) -> Option<Connection> {
+        let leads = |peer| self.proxy_for(route).is_some() || route.addresses.contains(&peer);
+        self.pool.take(&route.key(), leads).await
+    }
+
+    /// Returns a connection to the pool.
+    pub fn keep(&self, route: &Route, connection: Connection) {
+        self.pool.put(route.key(), connection);
+    }
+
+    /// Opens a new connection to the receiver, or to the proxy.
+    ///
+    /// # Errors
+    /// When no address accepts, TLS fails, or the proxy does.
+    pub async fn connect(&self, route: &Route) -> Result<Connection, ConnectError> {
+        match self.proxy_for(route) {
+            None => {
+                let (tcp, peer) = open(&route.addresses).await?;
+                Ok(Connection { stream: self.secured(route, tcp).await?, peer })
+            }
+            Some(proxy) => self.connect_over(proxy, route).await,
+        }
+    }
+
+    async fn connect_over(&self, proxy: &Proxy, route: &Route) -> Result<Connection, ConnectError> {
+        let through = async {
+            let found = lookup_host((proxy.route.host.as_str(), proxy.route.port)).await;
+            let addresses: Vec<_> = found.map_err(ConnectError::Unresolved)?.collect();
+            let (tcp, peer) = open(&addresses).await?;
+            let stream = self.secured(&proxy.route, tcp).await?;
+            if !route.tls {
+                return Ok((stream, peer));
+            }
+            Ok((tunnel(stream, proxy, route).await.map_err(ConnectError::Tunnel)?, peer))
+        };
+        let (stream, peer) = through.await.map_err(|error| ConnectError::Proxy(Box::new(error)))?;
+        Ok(Connection { stream: self.secured(route, stream).await?, peer })
+    }
+
+    async fn secured(&self, route: &Route, stream: impl Io + 'static) -> Result<Stream, ConnectError> {
+        if !route.tls {
+            return Ok(Box::new(stream));
+        }
+        let tls = route.tls_client.as_ref().map_or(&self.tls, |client| &client.connector);
+        secure(tls, &route.host, stream).await.map_err(ConnectError::Tls)
+    }
+
+    /// The head of a request on this route. For plain HTTP through a proxy, it has the form that proxies expect (RFC
+    /// 9112, section 3.2.2).
+    pub fn head(&self, request: &Request, route: &Route) -> Vec<u8> {
+        let Some(proxy) = self.proxy_for(route).filter(|_| !route.tls) else {
+            return request.head(&route.authority);
+        };
+        let target = format!("http://{}{}", route.authority, request.target);
+        let mut request = Request { target, ..request.clone() };
+        if let Some(credentials) = &proxy.credentials {
+            request.set("Proxy-Authorization", credentials);
+        }
+        request.head(&route.authority)
+    }
+}
+
+/// Opens a tunnel through the proxy to the receiver (RFC 9110, section 9.3.6).
+async fn tunnel(stream: Stream, proxy: &Proxy, route: &Route) -> io::Result<Stream> {
+    let target = format!("{}:{}", bracketed(&route.host), route.port);
+    let mut request = Request {
+        method: "CONNECT".to_owned(),
+        target: target.clone(),
+        headers: Vec::new(),
+        body: bytes::Bytes::new(),
+    };
+    if let Some(credentials) = &proxy.credentials {
+        request.set("Proxy-Authorization", credentials);
+    }
+    let response = send(stream, &request.head(&target), b"").await?;
+    match response.head.status {
+        200..300 => {
+            response.into_tunnel().ok_or_else(|| io::Error::other("it sent data before the tunnel was used"))
+        }
+        status => Err(io::Error::other(format!("it responded to CONNECT with status {status}"))),
+    }
+}
+
+fn bracketed(host: &str) -> String {
+    if host.contains(':') { format!("[{host}]") } else { host.to_owned() }
+}
+
+/// Connects to the first address that accepts. Starts one attempt after another, and also the next as soon as one
+/// fails.
+async fn open(addresses: &[SocketAddr]) -> Result<(TcpStream, SocketAddr), ConnectError> {
+    let mut attempts = FuturesUnordered::new();
+    let mut left = addresses.iter().copied();
+    let mut last = ConnectError::NoAddress;
+    loop {
+        match left.next() {
+            Some(address) => attempts.push(async move { (TcpStream::connect(address).await, address) }),
+            None if attempts.is_empty() => return Err(last),
+            None => {}
+        }
+        tokio::select! {
+            Some((connected, address)) = attempts.next() => match connected {
+                Ok(stream) => {
+                    let _ = stream.set_nodelay(true);
+                    return Ok((stream, address));
+                }
+                Err(error) => last = ConnectError::Tcp(address, error),
+            },
+            () = sleep(HEAD_START), if left.len() > 0 => {}
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::Pem;
+    use hooks_testkit::receiver::{Certificate, Receiver, Script};
+    use tokio::io::{AsyncReadExt, AsyncWriteExt};
+
+    #[test]
+    fn route_has_host_port_and_authority_of_its_url() {
+        let route = |text: &str| Route::to(&Url::parse(text).expect("a URL"), Vec::new()).expect("a route");
+        let plain = route("http://shop.example/hook");
+        assert_eq!((plain.tls, plain.port, plain.authority.as_str()), (false, 80, "shop.example"));
+        let six = route("https://[2001:db8::1]:8443/");
+        assert_eq!(
+            (six.tls, six.host.as_str(), six.authority.as_str()),
+            (true, "2001:db8::1", "[2001:db8::1]:8443")
+        );
+        assert_eq!(bracketed(&six.host), "[2001:db8::1]");
+    }
+
+    #[test]
+    fn error_about_invalid_proxy_does_not_contain_its_password() {
+        for text in ["proxy:3128", "socks5://u:hunter2@proxy", "http://u:hunter2@"] {
+            let error = Proxy::parse(text, Proxied::default()).expect_err(text).to_string();
+            assert!(error.contains("URL") && !error.contains("hunter2"), "{error}");
+        }
+        let proxy = Proxy::parse("http://u:p%40ss@proxy.example:3128", Proxied::default()).expect("a proxy");
+        assert_eq!(proxy.credentials.as_deref(), Some("Basic dTpwQHNz"));
+    }
+
+    #[tokio::test]
+    async fn tunnel_is_requested_from_the_proxy() {
+        let proxy = Proxy::parse("http://u:p@proxy.example:3128", Proxied::default()).expect("a proxy");
+        let route =
+            Route::to(&Url::parse("https://shop.example/hook").expect("a URL"), Vec::new()).expect("a route");
+        for (response, expected) in [
+            ("HTTP/1.1 200 Connection established\r\n\r\n", None),
+            ("HTTP/1.1 403 Forbidden\r\nContent-Length: 0\r\n\r\n", Some("with status 403")),
+            ("HTTP/1.1 200 OK\r\n\r\nand more", Some("it sent data")),
+        ] {
+            let (here, mut there) = tokio::io::duplex(1 << 10);
+            there.write_all(response.as_bytes()).await.expect("room");
+            let refusal = tunnel(Box::new(here), &proxy, &route).await.err().map(|error| error.to_string());
+            assert_eq!(refusal.is_some(), expected.is_some(), "{response}");
+            assert!(refusal.unwrap_or_default().contains(expected.unwrap_or_default()), "{response}");
+            let mut asked = vec![0; 1 << 10];
+            let length = there.read(&mut asked).await.expect("a request");
+            let asked = String::from_utf8_lossy(&asked[..length]);
+            assert!(
+                asked.starts_with("CONNECT shop.example:443 HTTP/1.1\r\nHost: shop.example:443\r\n"),
+                "{asked}"
+            );
+            assert!(asked.contains("Proxy-Authorization: Basic dTpw\r\n"), "{asked}");
+        }
+    }
+
+    #[tokio::test]
+    async fn https_proxy_never_gets_the_client_certificate() {
+        let (server, client) = (Certificate::self_signed(&["localhost"]), Certificate::self_signed(&["a"]));
+        let (ca, cert, key) = (server.pem(), client.pem(), client.key_pem());
+        let receiver = Receiver::start_tls(server.accepting_clients(&[&client])).await;
+        receiver.respond_elsewhere(Script::status(403));
+        let machine = Pem { ca: Some(&ca), ..Pem::default() };
+        let own = Pem { cert: Some(&cert), key: Some(&key), ..machine }.connector().expect("valid");
+        let tls = machine.connector().expect("valid");
+        let connector = Connector::new(tls, None);
+        let route =
+            Route::to(&Url::parse("https://shop.example").expect("a URL"), Vec::new()).expect("a route");
+        let route = Route { tls_client: Some(TlsClient::new(own)), ..route };
+        let proxy = Proxy::parse(&receiver.url("/"), Proxied::default()).expect("a proxy");
+        assert!(connector.connect_over(&proxy, &route).await.is_err());
+        let request = &receiver.requests()[0];
+        assert_eq!((request.method(), &request.client_certificate), ("CONNECT", &None));
+    }
+
+    #[tokio::test]
+    async fn next_address_is_tried_after_a_refused_connection() {
+        let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.expect("a port");
+        let good = listener.local_addr().expect("an address");
+        let closed = tokio::net::TcpListener::bind("127.0.0.1:0").await.expect("a port");
+        let bad = closed.local_addr().expect("an address");
+        drop(closed);
+        assert_eq!(open(&[bad, good]).await.expect("the second").1, good);
+        let error = open(&[bad]).await.expect_err("refused").to_string();
+        assert!(error.contains(&bad.to_string()) && error.contains("refused"), "{error}");
+        assert!(open(&[]).await.is_err());
+    }
+}

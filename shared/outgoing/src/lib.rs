@@ -1,0 +1,13 @@
+#![doc = include_str!("../README.md")]
+#![warn(missing_docs)]
+
+mod draft;
+mod plan;
+pub mod script;
+mod signing;
+mod sub_path;
+
+pub use draft::{Draft, FinishError, Script, USER_AGENT};
+pub use plan::{Event, Label, Plan};
+pub use signing::{Signing, apply_signature, hooks_signature};
+pub use sub_path::UnsafePath;

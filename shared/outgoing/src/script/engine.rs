@@ -1,0 +1,168 @@
+//! Runs one script for one event in QuickJS. Only children use this module.
+
+use super::payload::Payload;
+use super::protocol::{Job, Logs, MAX_RETURNED_BYTES, Returned};
+use super::sandbox::processor_time;
+use super::{ErrorKind, MAX_BODY_BYTES, MAX_MEMORY_BYTES, ScriptError, TIME_LIMIT};
+use bytes::Bytes;
+use rquickjs::context::EvalOptions;
+use rquickjs::{Context, Ctx, Function, Module, Object, Persistent, Runtime, Value, WriteOptions};
+use std::cell::RefCell;
+use std::rc::Rc;
+
+/// A quarter of the usual stack of a main thread.
+const MAX_STACK_BYTES: usize = 2 << 20;
+/// The script's name in stack traces.
+const FILE_NAME: &str = "script.js";
+
+/// The bytecode of `prelude.js`, so that a child compiles it only once.
+#[derive(Debug)]
+pub struct Prelude(&'static [u8]);
+
+impl Prelude {
+    pub fn compile() -> rquickjs::Result<Self> {
+        let options = WriteOptions { strip_source: true, ..WriteOptions::default() };
+        let bytecode = Context::full(&Runtime::new()?)?
+            .with(|ctx| Module::declare(ctx, "prelude", include_str!("prelude.js"))?.write(options))?;
+        Ok(Self(bytecode.leak()))
+    }
+}
+
+/// A runtime in which no script has run yet. Use it for one job.
+pub struct Engine {
+    /// The prelude's exports. Declared before `context`, because values must be dropped before their runtime.
+    exports: Persistent<Object<'static>>,
+    context: Context,
+    logs: Rc<RefCell<Logs>>,
+}
+
+/// The result of a handler, and the new body.
+type Output = (Returned, String);
+
+impl Engine {
+    pub fn new(prelude: &Prelude) -> rquickjs::Result<Self> {
+        let runtime = Runtime::new()?;
+        runtime.set_memory_limit(MAX_MEMORY_BYTES);
+        runtime.set_max_stack_size(MAX_STACK_BYTES);
+        let context = Context::full(&runtime)?;
+        let logs = Rc::new(RefCell::new(Logs::default()));
+        let exports = context.with(|ctx| {
+            // SAFETY: this process wrote the bytecode with the same engine, and never frees it.
+            let (module, _) = unsafe { Module::load(ctx.clone(), prelude.0) }?.eval()?;
+            let (exports, logs) = (module.namespace()?, logs.clone());
+            let log = Function::new(ctx.clone(), move |line: String| logs.borrow_mut().push(&line))?;
+            exports.get::<_, Function>("install")?.call::<_, ()>((log,))?;
+            rquickjs::Result::Ok(Persistent::save(&ctx, exports))
+        })?;
+        Ok(Self { exports, context, logs })
+    }
+
+    pub fn take_logs(&self) -> Logs {
+        self.logs.take()
+    }
+
+    pub fn run(&self, job: Job, body: Bytes) -> Result<Output, ScriptError> {
+        let deadline = processor_time() + TIME_LIMIT;
+        self.context.runtime().set_interrupt_handler(Some(Box::new(move || processor_time() > deadline)));
+        let result = self.context.with(|ctx| {
+            let exports = self.exports.clone().restore(&ctx).map_err(engine_error)?;
+            let script = Script { ctx, exports };
+            script.load(job.script)?;
+            match job.event {
+                Some(event) => script.call(event.webhook, Payload::decode(&event.format, &body)?),
+                None => Ok(Output::default()),
+            }
+        });
+        if processor_time() > deadline {
+            return Err(ScriptError::time_limit().at(result.err().and_then(|error| error.line)));
+        }
+        result
+    }
+}
+
+struct Script<'js> {
+    ctx: Ctx<'js>,
+    exports: Object<'js>,
+}
+
+impl<'js> Script<'js> {
+    fn export(&self, name: &str) -> rquickjs::Result<Function<'js>> {
+        self.exports.get(name)
+    }
+
+    /// Runs the script's top level.
+    fn load(&self, source: String) -> Result<(), ScriptError> {
+        if source.contains('\0') {
+            return Err(ScriptError::new(ErrorKind::Syntax, "the script contains NUL; save it as UTF-8"));
+        }
+        let mut options = EvalOptions::default();
+        (options.strict, options.filename) = (false, Some(FILE_NAME.to_owned()));
+        let loaded = self.ctx.eval_with_options::<Value, _>(source, options);
+        let has_handler = loaded.and_then(|_| self.export("hasHandler")?.call::<_, bool>(()));
+        if has_handler.map_err(|error| self.explain(error, ErrorKind::Syntax))? {
+            return Ok(());
+        }
+        let message =
+            "the script has no handler; define function handler(webhook) and return webhook from it";
+        Err(ScriptError::new(ErrorKind::NoHandler, message))
+    }
+
+    fn call(&self, webhook: String, payload: Payload) -> Result<Output, ScriptError> {
+        let has_long_number = payload.is_json && payload.has_long_number();
+        let call = || {
+            let result: Object =
+                self.export("transform")?.call((webhook, payload.text, payload.is_json, has_long_number))?;
+            match result.get::<_, Option<String>>("invalid")? {
+                Some(message) => Ok(Err(ScriptError::invalid(message))),
+                None => Ok(output(&result.get::<_, String>("returned")?, result.get("body")?)),
+            }
+        };
+        call().map_err(|error| self.explain(error, ErrorKind::Exception))?
+    }
+
+    /// Describes the pending exception. A `SyntaxError` gets the kind `syntax_kind`: in a handler, it comes from data.
+    fn explain(&self, error: rquickjs::Error, syntax_kind: ErrorKind) -> ScriptError {
+        if !error.is_exception() {
+            return engine_error(error);
+        }
+        let thrown = self.ctx.catch();
+        let member = |name: &str| thrown.as_object()?.get::<_, String>(name).ok();
+        let line = member("stack").as_deref().and_then(line_in_script);
+        let name = member("name");
+        // The engine throws null if it has no memory for an error object.
+        let is_out_of_memory = thrown.is_null()
+            || name.as_deref() == Some("InternalError")
+                && member("message").is_some_and(|message| message.starts_with("out of memory"));
+        if is_out_of_memory {
+            return ScriptError::memory_limit().at(line);
+        }
+        let kind = if name.as_deref() == Some("SyntaxError") { syntax_kind } else { ErrorKind::Exception };
+        let message = self.export("show").and_then(|show| show.call::<_, String>((thrown,)));
+        ScriptError::new(kind, message.as_deref().unwrap_or("the script threw an exception")).at(line)
+    }
+}
+
+fn engine_error(error: rquickjs::Error) -> ScriptError {
+    match error {
+        rquickjs::Error::Allocation => ScriptError::memory_limit(),
+        other => ScriptError::new(ErrorKind::Exception, other.to_string()),
+    }
+}
+
+fn output(returned: &str, body: String) -> Result<Output, ScriptError> {
+    if body.len() > MAX_BODY_BYTES {
+        return Err(ScriptError::invalid(format!("the new body exceeds {} MiB", MAX_BODY_BYTES >> 20)));
+    }
+    if returned.len() > MAX_RETURNED_BYTES {
+        return Err(ScriptError::invalid("the new URL and headers are too long"));
+    }
+    let returned = serde_json::from_str(returned)
+        .map_err(|_| ScriptError::invalid("the new URL or a header is not valid Unicode"))?;
+    Ok((returned, body))
+}
+
+/// The line of the innermost frame in the script. Frames look like `at handler (script.js:3:14)`.
+fn line_in_script(stack: &str) -> Option<u32> {
+    let position = stack.split_once(FILE_NAME)?.1.strip_prefix(':')?;
+    position.split(|c: char| !c.is_ascii_digit()).next()?.parse().ok()
+}

@@ -1,0 +1,125 @@
+//! The parent's end of one child process. Nothing that a child sends is trusted.
+
+use super::protocol::{CHILD_ARGUMENT, Logs, MAX_PART_BYTES, Reply, Returned};
+use super::sandbox::{HAS_SECCOMP, PROCESS_NAME};
+use super::{ErrorKind, ScriptError};
+use std::io;
+use std::os::unix::process::ExitStatusExt;
+use std::path::{Path, PathBuf};
+use std::process::Stdio;
+use std::sync::{Once, OnceLock};
+use std::time::Duration;
+use tokio::io::{AsyncReadExt, AsyncWriteExt, BufReader};
+use tokio::process::{Child, ChildStdin, ChildStdout, Command};
+use tokio::time::timeout;
+
+/// How long a child may take to start and read a job. It needs milliseconds, except on an overloaded machine.
+const START_LIMIT: Duration = Duration::from_secs(20);
+/// How long a script may take by the clock. A child enforces the limit on processor time itself, unless it is stopped
+/// or compromised. With a fifth of a core, a script still gets its whole second.
+const CLOCK_LIMIT: Duration = Duration::from_secs(5);
+/// On Linux, this is the running program even after an upgrade has replaced or deleted its file.
+const OWN_EXECUTABLE: &str = "/proc/self/exe";
+
+static EXECUTABLE: OnceLock<PathBuf> = OnceLock::new();
+
+/// Starts all later children from this program, which must call [`run_if_child`](super::run_if_child). For tests, whose
+/// own executable does not. Only the first call has an effect.
+pub fn use_executable(path: impl Into<PathBuf>) {
+    EXECUTABLE.get_or_init(|| path.into());
+}
+
+fn executable() -> io::Result<PathBuf> {
+    match EXECUTABLE.get() {
+        Some(path) => Ok(path.clone()),
+        None if Path::new(OWN_EXECUTABLE).is_symlink() => Ok(OWN_EXECUTABLE.into()),
+        None => std::env::current_exe(),
+    }
+}
+
+/// The reply to a job.
+#[derive(Debug)]
+pub struct Done {
+    pub logs: Logs,
+    pub result: Result<Returned, ScriptError>,
+    pub body: Vec<u8>,
+}
+
+/// Dropping it kills the child.
+#[derive(Debug)]
+pub struct Process {
+    child: Child,
+    input: ChildStdin,
+    output: BufReader<ChildStdout>,
+}
+
+impl Process {
+    pub fn spawn() -> io::Result<Self> {
+        static WARNING: Once = Once::new();
+        if !HAS_SECCOMP {
+            WARNING.call_once(|| {
+                log::warn!(
+                    "scripts run without a seccomp filter on this system; a bug in the JavaScript engine could \
+                     expose files and the network to them"
+                );
+            });
+        }
+        let mut child = Command::new(executable()?)
+            .arg0(&*PROCESS_NAME.to_string_lossy())
+            .arg(CHILD_ARGUMENT)
+            .env_clear()
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .stderr(Stdio::null())
+            .kill_on_drop(true)
+            .spawn()?;
+        let (input, output) = child.stdin.take().zip(child.stdout.take()).ok_or(io::ErrorKind::BrokenPipe)?;
+        Ok(Self { child, input, output: BufReader::new(output) })
+    }
+
+    /// Sends the frame of a job. After an error, the script has not run.
+    pub async fn start(mut self, job: &[u8]) -> io::Result<Self> {
+        let exchange = async {
+            let written = self.input.write_all(job).await;
+            // A child that cannot isolate itself exits without reading, and its reply has the reason.
+            match self.read().await {
+                Ok((Reply::Started, _)) => written,
+                Ok((Reply::Unavailable(reason), _)) => Err(io::Error::other(reason)),
+                Ok((Reply::Done { .. }, _)) | Err(_) => Err(io::Error::other("the process did not respond")),
+            }
+        };
+        timeout(START_LIMIT, exchange).await??;
+        Ok(self)
+    }
+
+    /// Waits for the job that was started. After an error, the child is gone.
+    pub async fn finish(mut self) -> Result<(Self, Done), ScriptError> {
+        let reply = timeout(CLOCK_LIMIT, self.read()).await;
+        if let Ok(Ok((Reply::Done { logs, result }, body))) = reply {
+            let result = result.map_err(|error| ScriptError::new(error.kind, error.message).at(error.line));
+            return Ok((self, Done { logs, result, body }));
+        }
+        // This does not change the status of a child that is already exiting.
+        let _ = self.child.start_kill();
+        let signal = self.child.wait().await.ok().and_then(|status| status.signal());
+        if reply.is_err() || signal == Some(libc::SIGPROF) {
+            return Err(ScriptError::time_limit());
+        }
+        let cause = signal.map(|signal| format!(" (signal {signal})")).unwrap_or_default();
+        Err(ScriptError::new(ErrorKind::Crashed, format!("the script's process ended unexpectedly{cause}")))
+    }
+
+    async fn read(&mut self) -> io::Result<(Reply, Vec<u8>)> {
+        Ok((serde_json::from_slice(&self.read_part().await?)?, self.read_part().await?))
+    }
+
+    async fn read_part(&mut self) -> io::Result<Vec<u8>> {
+        let length = self.output.read_u32().await? as usize;
+        if length > MAX_PART_BYTES {
+            return Err(io::ErrorKind::InvalidData.into());
+        }
+        let mut part = vec![0; length];
+        self.output.read_exact(&mut part).await?;
+        Ok(part)
+    }
+}

@@ -1,0 +1,149 @@
+//! Appends the path and query of an event to the URL of its receiver.
+
+use hooks_verify::mask::MASK;
+use percent_encoding::percent_decode_str;
+use url::{Url, form_urlencoded};
+
+/// What follows `/ingest/<source>` in the target of an event, in its original encoding.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct SubPath {
+    /// Such as `/eu`. Empty if there is none.
+    pub path: String,
+    /// Such as `x=1&y=2`, without `?`. Empty if there is none.
+    pub query: String,
+}
+
+/// Why a path could lead outside the receiver's URL. Most providers do not sign the path, so anyone who has seen a
+/// request can send it again with another one.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+pub enum UnsafePath {
+    /// Some servers read a backslash as a slash.
+    #[error("the path contains a backslash")]
+    Backslash,
+    /// Some servers decode twice.
+    #[error("the path still contains `%` after decoding")]
+    Percent,
+    /// Includes `..;`, which Java servers read as `..`.
+    #[error("the path has a segment that starts with `..`")]
+    Parent,
+    /// URL parsers drop tabs and line breaks, which can join two dots.
+    #[error("the path contains a control character")]
+    Control,
+}
+
+impl SubPath {
+    /// Splits a target such as `/ingest/shop/eu?x=1`. Omits parameters whose value is `***`, so a masked target yields
+    /// no credentials. The target of a published event yields nothing.
+    pub fn of(target: &str) -> Self {
+        let target = target.split_once('#').map_or(target, |(before, _)| before);
+        let (path, query) = target.split_once('?').unwrap_or((target, ""));
+        // A target can also be a whole URL (RFC 9112, section 3.2.2).
+        let path = path.split_once("://").filter(|_| !path.starts_with('/')).map_or(path, |(_, rest)| rest);
+        // The first two segments are `ingest` and the source.
+        let rest = path.splitn(4, '/').nth(3).filter(|rest| !rest.is_empty());
+        let kept: Vec<&str> = pairs(query).filter(|pair| !is_masked(pair)).collect();
+        Self { path: rest.map(|rest| format!("/{rest}")).unwrap_or_default(), query: kept.join("&") }
+    }
+
+    /// Returns `url` with this path and query appended. The parameters of `url` win. Nothing is decoded, and only
+    /// characters that a URL cannot contain are encoded.
+    ///
+    /// # Errors
+    /// When the path could lead outside that of `url`.
+    pub fn append_to(&self, url: &Url) -> Result<Url, UnsafePath> {
+        check(&self.path)?;
+        let mut joined = url.clone();
+        let rest = self.path.strip_prefix('/').unwrap_or(&self.path);
+        if !rest.is_empty() {
+            joined.set_path(&format!("{}/{rest}", url.path().strip_suffix('/').unwrap_or(url.path())));
+        }
+        let own = url.query().unwrap_or_default();
+        // The URL parser would drop these characters, which could change a name after it was compared.
+        let query = self.query.replace('\t', "%09").replace('\n', "%0A").replace('\r', "%0D");
+        let is_new = |pair: &&str| !pairs(own).any(|known| overrides(&name(pair), &name(known)));
+        let added: Vec<&str> = pairs(&query).filter(is_new).collect();
+        if !added.is_empty() {
+            joined.set_query(Some(&pairs(own).chain(added).collect::<Vec<_>>().join("&")));
+        }
+        Ok(joined)
+    }
+}
+
+fn check(path: &str) -> Result<(), UnsafePath> {
+    let decoded: Vec<u8> = percent_decode_str(path).collect();
+    if decoded.contains(&b'\\') {
+        Err(UnsafePath::Backslash)
+    } else if decoded.contains(&b'%') {
+        Err(UnsafePath::Percent)
+    } else if decoded.iter().any(u8::is_ascii_control) {
+        Err(UnsafePath::Control)
+    } else if decoded.split(|byte| *byte == b'/').any(|segment| segment.starts_with(b"..")) {
+        Err(UnsafePath::Parent)
+    } else {
+        Ok(())
+    }
+}
+
+/// Whether the value of a parameter is the mask.
+pub fn is_masked(pair: &str) -> bool {
+    pair.strip_suffix(MASK).is_some_and(|rest| rest.ends_with('='))
+}
+
+/// The parameters of a query, still encoded.
+pub fn pairs(query: &str) -> impl Iterator<Item = &str> {
+    query.split('&').filter(|pair| !pair.is_empty())
+}
+
+/// The decoded name of a parameter. In lower case, because ASP.NET ignores case.
+fn name(pair: &str) -> String {
+    form_urlencoded::parse(pair.as_bytes()).next().map(|(name, _)| name.to_lowercase()).unwrap_or_default()
+}
+
+/// PHP and Rack also let `a[]` replace `a`.
+fn overrides(name: &str, known: &str) -> bool {
+    name.strip_prefix(known).is_some_and(|rest| rest.is_empty() || rest.starts_with('['))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn joined(base: &str, target: &str) -> Result<String, UnsafePath> {
+        let url = Url::parse(&format!("https://shop.example{base}")).expect("a URL");
+        SubPath::of(target).append_to(&url).map(|url| hooks_http1::request_target(&url))
+    }
+
+    #[test]
+    fn path_and_query_are_appended_in_their_original_encoding() {
+        for (base, target, expected) in [
+            ("/in", "/ingest/shop/eu?x=1", "/in/eu?x=1"),
+            ("/in/", "/ingest/shop/eu/", "/in/eu/"),
+            ("", "/ingest/shop/a%2fb/%C3%a9?q=a+b%20c&flag", "/a%2fb/%C3%a9?q=a+b%20c&flag"),
+            ("/in", "/ingest/shop/", "/in"),
+            ("/in", "http://relay/ingest/shop/eu?x=1#top", "/in/eu?x=1"),
+            ("/in?a=1", "/publish/shop", "/in?a=1"),
+            ("/in", "/ingest/shop/a..b?token=***&x=../y", "/in/a..b?x=../y"),
+            ("/in?id=1", "/ingest/shop?id=2&%69d=3&ID=4&id[]=5&ids=6&ids=7", "/in?id=1&ids=6&ids=7"),
+        ] {
+            assert_eq!(joined(base, target).as_deref(), Ok(expected));
+        }
+    }
+
+    #[test]
+    fn paths_that_could_leave_the_url_are_rejected() {
+        for (path, expected) in [
+            ("../admin", UnsafePath::Parent),
+            ("a/%2e%2E/admin", UnsafePath::Parent),
+            ("..%2fadmin", UnsafePath::Parent),
+            ("a%2f..%2fadmin", UnsafePath::Parent),
+            ("..;/admin", UnsafePath::Parent),
+            ("%252e%252e/admin", UnsafePath::Percent),
+            ("100%", UnsafePath::Percent),
+            ("a\\..\\admin", UnsafePath::Backslash),
+            ("a%5c..", UnsafePath::Backslash),
+            (".\t./admin", UnsafePath::Control),
+        ] {
+            assert_eq!(joined("/in", &format!("/ingest/shop/{path}")), Err(expected), "{path}");
+        }
+    }
+}
