@@ -1,38 +1,50 @@
 //! Assembles, starts and stops the service.
 
 use crate::APPLICATION;
-use crate::attempt::config::{WorkerConfig, keep_fixed_keys};
+use crate::attempt::config::{LiveConfig, WorkerConfig};
 use crate::attempt::connect::Connector;
-use crate::attempt::test_requests as testing;
-use crate::claim::claimer::{CLAIMS, Worker};
+use crate::attempt::deliver::Deliverer;
+use crate::attempt::network::Network;
+use crate::attempt::script::Scripts;
+use crate::attempt::test_requests::{self, Tester};
+use crate::claim::cache::SubscriptionCache;
+use crate::claim::claimer::{CLAIMS, Claimer};
 use crate::claim::filtering::Filtering;
-use crate::context::{BODIES_KIB, Context};
+use crate::claim::start::Starter;
+use crate::claim::{scan, status};
 use crate::dependencies::Dependencies;
+use crate::limits::Limits;
+use crate::limits::bodies::LargeBodies;
 use crate::limits::script_queue::ScriptQueue;
 use crate::limits::slots::Slots;
 use crate::limits::window::{self, Windows};
+use crate::maintenance::{self, Schedule};
 use crate::metrics::Metrics;
-use crate::record::{health as follow_up, incidents, recorder as record};
-use crate::work::list::{self as agenda, Agenda};
-use crate::{maintenance, store};
+use crate::record::health::{self, HealthTracker};
+use crate::record::incidents;
+use crate::record::recorder::Recorder;
+use crate::work::identity::WorkerIdentity;
+use crate::work::list::WorkList;
 use actix_web::dev::{Server, ServerHandle};
 use actix_web::web;
 use hooks_api::FieldError;
-use hooks_core::admin::{self, Readiness};
+use hooks_core::ExposeSecret as _;
+use hooks_core::admin;
 use hooks_core::config::declared;
-use hooks_core::config::{Config, Service};
-use hooks_core::db::{self, ConnectionOptions, Hint, ListenState, Pool, Target};
+use hooks_core::config::{Config, Listen, Service};
+use hooks_core::db::{self, ConnectionOptions, Hint, ListenState, Pool, ReconnectingConnection, Target};
 use hooks_core::dev::is_development;
 use hooks_core::sealed::Keyring;
 use hooks_core::service::{self, Addresses, Reloaded, Skeleton, StartError};
 use hooks_core::sources::LiveSources;
+use hooks_core::spans::Spans;
 use hooks_transform::Runner;
 use std::net::TcpListener;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::sync::{Notify, Semaphore, mpsc, watch};
+use tokio::sync::{Notify, mpsc, watch};
 use tokio::task::JoinHandle;
-use tokio::time::{sleep, timeout};
+use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
@@ -47,7 +59,10 @@ const FIXED_SESSIONS: u32 = 4;
 pub struct Running {
     pub skeleton: Skeleton,
     push: Push,
-    context: Arc<Context>,
+    worker_config: watch::Sender<Arc<WorkerConfig>>,
+    schedule: watch::Sender<Arc<Schedule>>,
+    sources: LiveSources,
+    dependencies: Dependencies,
     /// The configuration at the start.
     started_with: Config,
     server: ServerHandle,
@@ -73,10 +88,12 @@ impl service::Running for Running {
     async fn reload(&self, config: &Config) -> Result<Reloaded, StartError> {
         let mut config = config.clone();
         let fixed = keep_fixed_keys(&self.started_with, &mut config);
-        let worker_config = WorkerConfig::new(&config, &self.context.dependencies)?;
-        // The sources come first, because the new configuration makes the worker read its definitions again.
-        self.context.sources.reconfigure(&config);
-        self.context.config.send_replace(Arc::new(worker_config));
+        let worker_config = WorkerConfig::new(&config, &*self.dependencies.wrap_sender)?;
+        let schedule = Schedule::new(&config)?;
+        // The sources come first, because the new configuration makes the worker read its subscriptions again.
+        self.sources.reconfigure(&config);
+        self.worker_config.send_replace(Arc::new(worker_config));
+        self.schedule.send_replace(Arc::new(schedule));
         if !fixed.is_empty() {
             log::warn!(
                 "restart the push-worker to apply {}; all other changes are applied",
@@ -88,8 +105,9 @@ impl service::Running for Running {
 
     async fn stop(self) {
         self.skeleton.begin_shutdown();
-        self.push.drain(self.context.config().push.drain).await;
-        self.context.dependencies.spans.clone().stop().await;
+        let limit = self.worker_config.borrow().push.drain;
+        self.push.drain(limit).await;
+        self.dependencies.spans.clone().stop().await;
         self.server.stop(true).await;
         self.skeleton.stop().await;
     }
@@ -111,69 +129,199 @@ pub async fn build(
 ) -> Result<Running, StartError> {
     let target = Target::primary(&config)?;
     check_declared(&config)?;
-    let worker_config = WorkerConfig::new(&config, &dependencies)?;
+    let worker_config = watch::Sender::new(Arc::new(WorkerConfig::new(&config, &*dependencies.wrap_sender)?));
+    let schedule = watch::Sender::new(Arc::new(Schedule::new(&config)?));
     service::raise_descriptors();
     let sessions = config.push.max_connections - FIXED_SESSIONS;
     let pool = db::pool(&target, ConnectionOptions::service(APPLICATION), sessions, Duration::from_secs(3));
     let (mut skeleton, listener) =
         Skeleton::start(Service::PushWorker, &config, addresses, &pool, &["protocol", CLAIMS])?;
-    let Skeleton { readiness, shutdown, instance, .. } = &skeleton;
-    let metrics = Metrics::register(&skeleton.metrics);
-    log::info!(worker:% = instance.id, concurrency = config.push.concurrency; "claiming deliveries under this name");
+    log::info!(worker:% = skeleton.instance.id, concurrency = config.push.concurrency; "claiming deliveries under this name");
 
-    let (reports, reported) = mpsc::channel(config.push.concurrency);
-    let (follow_ups, to_follow) = mpsc::channel(1024);
-    let cut = CancellationToken::new();
-    let agenda = Arc::new(Agenda::default());
-    let context = Arc::new(Context {
-        worker: instance.id.to_string(),
-        config: watch::Sender::new(Arc::new(worker_config)),
-        keyring,
-        target,
-        sources: LiveSources::new(&config, pool.clone(), None),
-        pool,
-        slots: Slots::new(config.push.concurrency, metrics.in_flight.clone()),
-        scripts: Runner::new(),
-        script_queue: ScriptQueue::new(config.push.concurrency, agenda.clone(), metrics.script_queue.clone()),
-        metrics,
-        readiness: readiness.clone(),
-        shutdown: shutdown.clone(),
-        cut: cut.clone(),
-        large_bodies: Arc::new(Semaphore::new(BODIES_KIB)),
-        agenda,
+    let metrics = Metrics::register(&skeleton.metrics);
+    let (sources, wakers) = (LiveSources::new(&config, pool.clone(), None), Wakers::default());
+    let parts = Parts {
+        identity: WorkerIdentity { name: skeleton.instance.id.to_string(), protocol: dependencies.protocol },
+        config: LiveConfig(worker_config.subscribe()),
+        listen: start_listening(&config, wakers.clone(), sources.clone(), skeleton.shutdown.clone())?,
+        network: Network {
+            resolver: dependencies.resolver.clone(),
+            clock: dependencies.clock.clone(),
+            cut: CancellationToken::new(),
+        },
+        scripts: Scripts { runner: Runner::new(), metrics: metrics.clone() },
         windows: Windows::new(config.push.attempt_timeout),
-        new_events: Notify::new(),
-        new_tests: Notify::new(),
-        new_incidents: Notify::new(),
-        records_errors: is_development(&|name| std::env::var(name).ok()),
-        dependencies,
-    });
-    let listen_state = start_listening(&config, &context)?;
-    let tasks = TaskTracker::new();
-    let filtering = Filtering::new(context.clone(), listen_state.clone());
-    let worker = Worker::new(context.clone(), reports, follow_ups.clone(), tasks.clone());
-    let push = Push {
-        worker: tokio::spawn(worker.run()),
-        recorder: tokio::spawn(record::run(context.clone(), reported, follow_ups)),
-        follow_up: tokio::spawn(follow_up::run(context.clone(), to_follow)),
-        tasks,
-        cut,
+        keyring,
+        sources,
+        pool,
+        metrics,
+        wakers,
     };
-    skeleton.tasks.extend([
-        filtering.start(),
-        tokio::spawn(agenda::scan(context.clone(), listen_state.clone())),
-        tokio::spawn(window::save(context.clone())),
-        tokio::spawn(testing::run(context.clone(), listen_state)),
-        tokio::spawn(incidents::run(context.clone())),
-        watch_claims(context.clone(), readiness.clone()),
-        // Maintenance can be aborted at any point, because the next round finishes its work.
-        maintenance::spawn(context.config.subscribe(), readiness.clone(), shutdown.clone()),
-    ]);
-    follow_sources(&mut skeleton, &context);
+    let push = parts.start_push(&skeleton, &target, dependencies.spans.clone());
+    parts.start_side_tasks(&mut skeleton);
+    // Maintenance can be aborted at any point, because the next round finishes its work.
+    let maintenance =
+        maintenance::spawn(schedule.subscribe(), skeleton.readiness.clone(), skeleton.shutdown.clone());
+    skeleton.tasks.extend([maintenance]);
+    let Parts { sources, wakers, .. } = parts;
+    follow_sources(&mut skeleton, &sources, wakers);
     let server = serve_health(listener).map_err(|error| skeleton.cannot_serve(error))?;
-    let running = Running { skeleton, push, context, started_with: config, server: server.handle() };
+    let running = Running {
+        skeleton,
+        push,
+        worker_config,
+        schedule,
+        sources,
+        dependencies,
+        started_with: config,
+        server: server.handle(),
+    };
     tokio::spawn(server);
     Ok(running)
+}
+
+/// What several tasks need. It exists only during the start: each task gets its own selection.
+struct Parts {
+    identity: WorkerIdentity,
+    config: LiveConfig,
+    keyring: Keyring,
+    sources: LiveSources,
+    pool: Pool,
+    listen: ListenState,
+    network: Network,
+    scripts: Scripts,
+    windows: Windows,
+    metrics: Metrics,
+    wakers: Wakers,
+}
+
+/// Wakes tasks before their next poll.
+#[derive(Clone, Default)]
+struct Wakers {
+    /// Wakes the claiming loop and the scan.
+    work: Arc<WorkList>,
+    /// Wakes the task that applies filters.
+    new_events: Arc<Notify>,
+    new_tests: Arc<Notify>,
+    new_incidents: Arc<Notify>,
+}
+
+impl Parts {
+    /// Starts the steps of a delivery, and connects them with channels: claim, attempt, record, health.
+    fn start_push(&self, skeleton: &Skeleton, target: &Target, spans: Spans) -> Push {
+        let (Self { identity, config, pool, metrics, .. }, work) = (self, &self.wakers.work);
+        let Skeleton { readiness, shutdown, .. } = skeleton;
+        let concurrency = config.current().push.concurrency;
+        let session = || {
+            let options =
+                ConnectionOptions { generic_plans: true, ..ConnectionOptions::service(APPLICATION) };
+            ReconnectingConnection::new(target.clone(), options)
+        };
+        let (reports, reported) = mpsc::channel(concurrency);
+        let (health, health_updates) = mpsc::channel(1024);
+        let tasks = TaskTracker::new();
+
+        let deliverer = Arc::new(Deliverer {
+            network: self.network.clone(),
+            scripts: self.scripts.clone(),
+            pool: pool.clone(),
+            large_bodies: LargeBodies::default(),
+            spans,
+            records_errors: is_development(&|name| std::env::var(name).ok()),
+            shutdown: shutdown.clone(),
+        });
+        let claimer = Claimer::new(
+            identity.clone(),
+            session(),
+            work.clone(),
+            Limits {
+                slots: Slots::new(concurrency, metrics.in_flight.clone()),
+                windows: self.windows.clone(),
+                script_queue: ScriptQueue::new(concurrency, work.clone(), metrics.script_queue.clone()),
+            },
+            SubscriptionCache::new(config.clone(), self.keyring.clone(), self.sources.clone()),
+            Starter {
+                deliverer,
+                tasks: tasks.clone(),
+                reports,
+                health: health.clone(),
+                metrics: metrics.clone(),
+            },
+            readiness.clone(),
+        );
+        let recorder = Recorder::new(
+            identity.clone(),
+            session(),
+            work.clone(),
+            health,
+            metrics.clone(),
+            readiness.clone(),
+        );
+        let tracker = HealthTracker {
+            pool: pool.clone(),
+            config: config.clone(),
+            work: work.clone(),
+            new_incidents: self.wakers.new_incidents.clone(),
+        };
+        Push {
+            claimer: tokio::spawn(claimer.run(shutdown.clone())),
+            recorder: tokio::spawn(recorder.run(reported)),
+            health: tokio::spawn(health::run(tracker, health_updates)),
+            tasks,
+            cut: self.network.cut.clone(),
+        }
+    }
+
+    /// Starts the tasks that hold no claim, so that a shutdown need not drain them.
+    fn start_side_tasks(&self, skeleton: &mut Skeleton) {
+        let Self { config, pool, listen, metrics, .. } = self;
+        let Wakers { work, new_events, new_tests, new_incidents } = self.wakers.clone();
+        let (protocol, readiness, shutdown) =
+            (self.identity.protocol, skeleton.readiness.clone(), skeleton.shutdown.clone());
+        let filtering = Filtering::new(pool.clone(), config.clone(), protocol, work.clone(), metrics.clone());
+        let tester = Arc::new(Tester {
+            network: self.network.clone(),
+            scripts: self.scripts.clone(),
+            pool: pool.clone(),
+            config: config.clone(),
+            keyring: self.keyring.clone(),
+            sources: self.sources.clone(),
+        });
+        skeleton.tasks.extend([
+            filtering.start(new_events, listen.clone(), shutdown.clone()),
+            tokio::spawn(scan::run(
+                pool.clone(),
+                config.clone(),
+                work.clone(),
+                listen.clone(),
+                shutdown.clone(),
+            )),
+            tokio::spawn(window::save(self.windows.clone(), pool.clone(), work, shutdown.clone())),
+            tokio::spawn(test_requests::run(tester, new_tests, listen.clone(), shutdown.clone())),
+            tokio::spawn(incidents::run(pool.clone(), config.clone(), new_incidents, shutdown.clone())),
+            tokio::spawn(status::run(pool.clone(), protocol, metrics.clone(), readiness, shutdown)),
+        ]);
+    }
+}
+
+/// Resets the keys that need new connections or slots to their `running` values. Returns the names of those that differed.
+fn keep_fixed_keys(running: &Config, changed: &mut Config) -> Vec<&'static str> {
+    let same_listen = match (&running.listen, &changed.listen) {
+        (Listen::Url(old), Listen::Url(new)) => old.expose_secret() == new.expose_secret(),
+        (Listen::Same, Listen::Same) | (Listen::Off, Listen::Off) => true,
+        _ => false,
+    };
+    let keys = [
+        ("database_url", running.database_url.expose_secret() == changed.database_url.expose_secret()),
+        ("listen_database_url", same_listen),
+        ("push.concurrency", running.push.concurrency == changed.push.concurrency),
+        ("push.max_connections", running.push.max_connections == changed.push.max_connections),
+    ];
+    changed.database_url = running.database_url.clone();
+    changed.listen = running.listen.clone();
+    changed.push.concurrency = running.push.concurrency;
+    changed.push.max_connections = running.push.max_connections;
+    keys.into_iter().filter(|(_, is_same)| !is_same).map(|(key, _)| key).collect()
 }
 
 /// Checks the subscriptions in `hooks.yaml` at startup, so that an invalid one does not first fail when it is applied.
@@ -185,88 +333,50 @@ fn check_declared(config: &Config) -> Result<(), StartError> {
 }
 
 /// Looks for work after each change of the sources, because it may have resumed one.
-fn follow_sources(skeleton: &mut Skeleton, context: &Arc<Context>) {
-    let woken = context.clone();
-    skeleton.follow_sources(&context.sources, move |_| {
-        woken.agenda.scan_now();
-        woken.new_events.notify_one();
+fn follow_sources(skeleton: &mut Skeleton, sources: &LiveSources, wakers: Wakers) {
+    skeleton.follow_sources(sources, move |_| {
+        wakers.work.scan_now();
+        wakers.new_events.notify_one();
         std::future::ready(Ok(()))
     });
 }
 
 /// Wakes the worker on notifications. Without them, it finds the same work at its next poll (L13).
-fn start_listening(config: &Config, context: &Arc<Context>) -> Result<ListenState, StartError> {
+fn start_listening(
+    config: &Config,
+    wakers: Wakers,
+    sources: LiveSources,
+    shutdown: CancellationToken,
+) -> Result<ListenState, StartError> {
     let Some(target) = Target::for_listening(config)? else { return Ok(ListenState::default()) };
     let (mut hints, state) = db::listen(target, "hooks-push-worker-listen");
-    let context = context.clone();
     tokio::spawn(async move {
         loop {
             let hint = tokio::select! {
                 Some(hint) = hints.recv() => hint,
-                () = context.shutdown.cancelled() => return,
+                () = shutdown.cancelled() => return,
             };
             match hint {
-                Hint::Sources(sources) => context.agenda.add_sources(sources),
+                Hint::Sources(names) => wakers.work.add_sources(names),
                 Hint::Push | Hint::Everything => {
-                    context.agenda.scan_now();
-                    context.new_tests.notify_one();
+                    wakers.work.scan_now();
+                    wakers.new_tests.notify_one();
                 }
-                Hint::ManagedSources => context.sources.hint(),
+                Hint::ManagedSources => sources.hint(),
                 Hint::Replay | Hint::Tokens | Hint::Outbox => continue,
             }
-            context.new_events.notify_one();
+            wakers.new_events.notify_one();
         }
     });
     Ok(state)
 }
 
-/// Updates the readiness condition `protocol` (L12) and the metrics about pending deliveries.
-fn watch_claims(context: Arc<Context>, readiness: Readiness) -> JoinHandle<()> {
-    let (pool, shutdown) = (context.pool.clone(), context.shutdown.clone());
-    let (ours, metrics) = (context.dependencies.protocol, context.metrics.clone());
-    drop(context);
-    tokio::spawn(async move {
-        loop {
-            let known = update_claim_status(&pool, ours, &metrics, &readiness).await;
-            let pause = Duration::from_secs(if known { 10 } else { 1 });
-            tokio::select! {
-                () = sleep(pause) => {}
-                () = shutdown.cancelled() => return,
-            }
-        }
-    })
-}
-
-async fn update_claim_status(pool: &Pool, ours: i32, metrics: &Metrics, readiness: &Readiness) -> bool {
-    let Ok(connection) = pool.get().await else { return false };
-    match store::protocol(&connection).await {
-        Ok(theirs) if theirs > ours => readiness.fail(
-            "protocol",
-            format!("this worker uses claim protocol {ours}, but the database needs {theirs}, so it claims nothing; start a newer build"),
-        ),
-        Ok(_) => readiness.hold("protocol"),
-        Err(error) => {
-            log::debug!("cannot read the claim protocol: {}", db::describe(&error));
-            return false;
-        }
-    }
-    if let Ok(depth) = store::depth(&connection).await {
-        metrics.open_deliveries.set(depth.open);
-        metrics.due_deliveries.set(depth.due);
-        metrics.oldest_due_seconds.set(depth.oldest);
-    }
-    if let Ok(failing) = store::failing_longest(&connection).await {
-        metrics.set_failing(failing);
-    }
-    true
-}
-
 /// The tasks that claim, send and record.
 #[derive(Debug)]
 struct Push {
-    worker: JoinHandle<()>,
+    claimer: JoinHandle<()>,
     recorder: JoinHandle<()>,
-    follow_up: JoinHandle<()>,
+    health: JoinHandle<()>,
     tasks: TaskTracker,
     cut: CancellationToken,
 }
@@ -276,7 +386,7 @@ impl Push {
     /// deadline (L14).
     async fn drain(self, limit: Duration) {
         let started = tokio::time::Instant::now();
-        let _ = self.worker.await;
+        let _ = self.claimer.await;
         self.tasks.close();
         if timeout(limit.saturating_sub(started.elapsed()), self.tasks.wait()).await.is_err() {
             log::warn!(open = self.tasks.len(); "the drain deadline has passed, cutting off open requests");
@@ -288,7 +398,7 @@ impl Push {
                 "could not record all results before stopping; other workers will send these events again"
             );
         }
-        let _ = timeout(RECORD_LIMIT, self.follow_up).await;
+        let _ = timeout(RECORD_LIMIT, self.health).await;
     }
 }
 

@@ -1,7 +1,7 @@
 //! The parts of a worker that tests replace.
 
 use crate::APPLICATION;
-use crate::attempt::sender::Sender;
+use crate::attempt::config::WrapSender;
 use hooks_core::Clock;
 use hooks_core::db::PROTOCOL_VERSION;
 use hooks_core::service::StartError;
@@ -9,8 +9,6 @@ use hooks_core::spans::Spans;
 use hooks_http1::destination::{Resolver, SystemResolver};
 use std::fmt;
 use std::sync::Arc;
-
-type WrapSender = dyn Fn(Arc<dyn Sender>) -> Arc<dyn Sender> + Send + Sync;
 
 /// The clock, the network and other parts that tests replace.
 #[derive(Clone)]

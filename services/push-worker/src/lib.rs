@@ -1,10 +1,11 @@
 //! Sends every event of a source to the URLs that subscribe to it, at least once (see README.md), and runs database
 //! maintenance in the background.
+//!
+//! Each folder imports only from those after it: `claim`, `record`, `attempt`, `limits`, `store`, `work`. `app` connects them.
 
 pub mod app;
 pub mod attempt;
 pub mod claim;
-pub mod context;
 pub mod dependencies;
 pub mod limits;
 pub mod maintenance;

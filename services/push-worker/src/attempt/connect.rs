@@ -1,6 +1,5 @@
 //! Connects to receivers, either to their checked addresses or through the configured proxy.
 
-use crate::attempt::outgoing::Outgoing;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use futures_util::StreamExt;
@@ -80,7 +79,7 @@ pub enum SendError {
     /// The request could not be built.
     #[error("{}", .0.message)]
     Unsendable(FieldError),
-    /// The request was not written, because its clearance no longer holds.
+    /// The request was not written, because its erasure check did not pass.
     #[error("the event may have been erased")]
     Withheld,
 }
@@ -220,9 +219,8 @@ impl Connector {
 
     /// If there is a proxy, changes a request over plain HTTP to the form that proxies expect (RFC 9112, section
     /// 3.2.2).
-    pub fn adapt(&self, outgoing: &mut Outgoing, route: &Route) {
+    pub fn adapt(&self, request: &mut Request, route: &Route) {
         let Some(proxy) = self.proxy_for(route).filter(|_| !route.tls) else { return };
-        let request = &mut outgoing.request;
         request.target = format!("http://{}{}", route.authority, request.target);
         if let Some(credentials) = &proxy.credentials {
             request.set("Proxy-Authorization", credentials);

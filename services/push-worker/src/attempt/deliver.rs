@@ -4,29 +4,33 @@ use crate::attempt::backoff;
 use crate::attempt::config::WorkerConfig;
 use crate::attempt::connect::SendError;
 use crate::attempt::credentials::Token;
-use crate::attempt::erasure_check::Clearance;
+use crate::attempt::erasure_check::ErasureCheck;
 use crate::attempt::job::{Finished, Job, Report};
+use crate::attempt::network::Network;
 use crate::attempt::outcome;
-use crate::attempt::outgoing::{self, Label, Outgoing, Shape};
+use crate::attempt::outgoing::{self, Label, Shape};
 use crate::attempt::renewal::WaitForSecrets;
-use crate::attempt::script::{self, NoRequest, Scripted};
-use crate::attempt::sender::Response;
+use crate::attempt::script::{self, NoRequest, Scripted, Scripts};
+use crate::attempt::sender::{Outgoing, Response};
 use crate::attempt::span;
-use crate::attempt::subscription::Definition;
-use crate::context::Context;
+use crate::attempt::subscription::PreparedSubscription;
+use crate::limits::bodies::LargeBodies;
 use crate::limits::script_queue::Reservation;
 use crate::limits::window::Sample;
 use crate::store::{self, LargeBody, Row};
 use futures_util::FutureExt;
 use hooks_api::{ErrorKind, Outcome, SignatureRenewal};
+use hooks_core::Clock;
+use hooks_core::db::Pool;
 use hooks_core::event::Event;
+use hooks_core::spans::Spans;
 use hooks_http1::destination::{Blocked, ResolveError};
 use std::net::SocketAddr;
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
-use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::timeout_at;
+use tokio_util::sync::CancellationToken;
 use url::Url;
 
 /// The subscription is confirmed again before sending if its last confirmation is older than this.
@@ -36,6 +40,20 @@ const FRESH: Duration = Duration::from_millis(500);
 const RESPONSE_LIMIT: usize = 1024;
 /// How long a delivery holds its claim before it looks for the provider's secret again.
 const SECRETS_INTERVAL: Duration = Duration::from_millis(500);
+
+/// What all attempts share.
+#[derive(Debug)]
+pub struct Deliverer {
+    pub network: Network,
+    pub scripts: Scripts,
+    /// For large bodies, and for the checks of attempts that start late.
+    pub pool: Pool,
+    pub large_bodies: LargeBodies,
+    pub spans: Spans,
+    /// Whether to store the beginning of error responses for all subscriptions, as developers expect.
+    pub records_errors: bool,
+    pub shutdown: CancellationToken,
+}
 
 /// A URL with its checked addresses, and the end of the attempt's time.
 #[derive(Debug)]
@@ -131,10 +149,10 @@ impl Ended {
 }
 
 /// Runs one attempt. A failure, even a panic, affects no other delivery (L9).
-pub async fn deliver(context: &Context, mut job: Job) -> Report {
+pub async fn deliver(deliverer: &Deliverer, mut job: Job) -> Report {
     let reservation = job.reservation.take();
     let began = Instant::now();
-    let mut ended = match AssertUnwindSafe(attempt(context, &job, reservation)).catch_unwind().await {
+    let mut ended = match AssertUnwindSafe(attempt(deliverer, &job, reservation)).catch_unwind().await {
         Ok(Ok(ended)) => ended,
         Ok(Err(Halt::Ended(ended))) => ended,
         Ok(Err(Halt::GiveBack)) => return Report::Unsent(job.claim, job.slot),
@@ -144,21 +162,14 @@ pub async fn deliver(context: &Context, mut job: Job) -> Report {
         Err(_) => Ended::without_response(Outcome::Unsendable, "an internal error interrupted the request"),
     };
     let attempts = job.claim.spent.max(0) as u32 + 1;
-    let verdict = outcome::judge(ended.outcome, &job.definition.schedule, attempts, ended.retry_after);
+    let verdict = outcome::judge(ended.outcome, &job.subscription.schedule, attempts, ended.retry_after);
     let now = Instant::now();
-    let ended_at = context.dependencies.clock.now();
+    let ended_at = deliverer.network.clock.now();
     if ended.sent {
-        span::attempted(
-            &context.dependencies.spans,
-            &job,
-            ended.outcome,
-            ended.status,
-            ended_at,
-            now - began,
-        );
+        span::attempted(&deliverer.spans, &job, ended.outcome, ended.status, ended_at, now - began);
     }
-    ended.response.truncate(match job.definition.settings.record_response {
-        0 if context.records_errors && ended.outcome != Outcome::Succeeded => RESPONSE_LIMIT,
+    ended.response.truncate(match job.subscription.settings.record_response {
+        0 if deliverer.records_errors && ended.outcome != Outcome::Succeeded => RESPONSE_LIMIT,
         bytes => bytes.max(0) as usize,
     });
     let sample = Sample {
@@ -178,7 +189,7 @@ pub async fn deliver(context: &Context, mut job: Job) -> Report {
         status: ended.status,
         error: ended.error,
         error_kind: ended.error_kind,
-        url: job.definition.shown_url.clone(),
+        url: job.subscription.shown_url.clone(),
         response: (!ended.response.is_empty()).then_some(ended.response),
         signature: ended.signature,
         verdict,
@@ -187,7 +198,7 @@ pub async fn deliver(context: &Context, mut job: Job) -> Report {
         row,
         ended: now,
         claim: job.claim,
-        definition: job.definition,
+        subscription: job.subscription,
         was_healthy: job.was_healthy,
         is_script_error: ended.is_script_error,
         sample: job.ticket.filter(|_| ended.sent).zip(Some(sample)),
@@ -195,7 +206,8 @@ pub async fn deliver(context: &Context, mut job: Job) -> Report {
     }))
 }
 
-async fn attempt(context: &Context, job: &Job, reservation: Option<Reservation>) -> Result<Ended, Halt> {
+async fn attempt(deliverer: &Deliverer, job: &Job, reservation: Option<Reservation>) -> Result<Ended, Halt> {
+    let Deliverer { network, scripts, pool, large_bodies, shutdown, .. } = deliverer;
     let claim = &job.claim;
     let label = Label::Attempt {
         delivery: &claim.id,
@@ -203,15 +215,15 @@ async fn attempt(context: &Context, job: &Job, reservation: Option<Reservation>)
         replay: claim.replayed,
     };
     let composing = async {
-        let mut event = whole_event(context, job).await?;
+        let mut event = whole_event(pool, large_bodies, job).await?;
         // The script runs before the attempt's time begins, so that waiting for a turn cannot cause a timeout.
-        let wait = spare_lease(job).unwrap_or_default().min(job.definition.config.push.attempt_timeout);
-        let mut scripted = script::run(context, &job.definition, &event, wait, reservation).await?;
-        still_ours(context, job).await?;
-        let destination = resolve(context, &job.definition).await.map_err(Halt::Ended)?;
+        let wait = spare_lease(job).unwrap_or_default().min(job.subscription.config.push.attempt_timeout);
+        let mut scripted = script::run(scripts, &job.subscription, &event, wait, reservation).await?;
+        still_ours(pool, job).await?;
+        let destination = resolve(network, &job.subscription).await.map_err(Halt::Ended)?;
         // This comes late, because some signatures are valid for only a few seconds.
-        let signature = renew(context, job, &mut event, scripted.as_mut()).await?;
-        let composed = compose(context, &job.definition, &destination, &event, scripted, label)
+        let signature = renew(&network.clock, job, &mut event, scripted.as_mut()).await?;
+        let composed = compose(network, &job.subscription, &destination, &event, scripted, label)
             .await
             .map_err(Halt::Ended)?;
         Ok::<_, Halt>((composed, destination, signature))
@@ -220,27 +232,26 @@ async fn attempt(context: &Context, job: &Job, reservation: Option<Reservation>)
         biased;
         ready = composing => ready?,
         // Nothing has been sent yet.
-        () = context.shutdown.cancelled() => return Err(Halt::GiveBack),
+        () = shutdown.cancelled() => return Err(Halt::GiveBack),
     };
-    if context.shutdown.is_cancelled() {
+    if shutdown.is_cancelled() {
         return Err(Halt::GiveBack);
     }
-    composed.outgoing.clearance = Some(Clearance::new(&context.pool, job));
-    Ok(Ended { signature, ..send(context, composed, destination).await.ok_or(Halt::GiveBack)? })
+    composed.outgoing.erasure_check = Some(ErasureCheck::new(pool, claim, job.confirmed));
+    Ok(Ended { signature, ..send(network, composed, destination).await.ok_or(Halt::GiveBack)? })
 }
 
 /// Renews the provider's signature of the stored event. A script's output is never signed: it gets a copy of that signature,
 /// and only if the script has changed nothing that it covers (L17).
 async fn renew(
-    context: &Context,
+    clock: &Clock,
     job: &Job,
     event: &mut Event,
     scripted: Option<&mut Scripted>,
 ) -> Result<Option<SignatureRenewal>, Halt> {
     let is_signed = scripted.as_ref().is_none_or(|scripted| scripted.keeps_signature);
-    let Some(renewal) = job.definition.renewal.as_ref().filter(|_| is_signed) else { return Ok(None) };
-    match renewal.renew(event, job.fetched.verified_scheme, job.claimed_at, context.dependencies.clock.now())
-    {
+    let Some(renewal) = job.subscription.renewal.as_ref().filter(|_| is_signed) else { return Ok(None) };
+    match renewal.renew(event, job.fetched.verified_scheme, job.claimed_at, clock.now()) {
         Ok(signature) => {
             if let Some(scripted) = scripted {
                 scripted.copy_signature(&job.fetched.event.headers, &event.headers);
@@ -255,15 +266,14 @@ async fn renew(
 }
 
 /// Checks the URL of a subscription and finds its addresses. The attempt's time begins here.
-pub async fn resolve(context: &Context, definition: &Definition) -> Result<Destination, Ended> {
-    let WorkerConfig { push, policy, .. } = &*definition.config;
+pub async fn resolve(network: &Network, subscription: &PreparedSubscription) -> Result<Destination, Ended> {
+    let WorkerConfig { push, policy, .. } = &*subscription.config;
     let deadline = tokio::time::Instant::now() + push.attempt_timeout;
     let url = policy
-        .check_url(&definition.settings.url)
+        .check_url(&subscription.settings.url)
         .map_err(|error| without_address(ResolveError::Blocked(error)))?;
     let late = |_| Ended::without_response(Outcome::Timeout, "the host name was not resolved in time");
-    let resolved =
-        timeout_at(deadline, policy.resolve(&url, &context.dependencies.resolver)).await.map_err(late)?;
+    let resolved = timeout_at(deadline, policy.resolve(&url, &network.resolver)).await.map_err(late)?;
     Ok(Destination { addresses: resolved.map_err(without_address)?, url, deadline })
 }
 
@@ -279,33 +289,33 @@ fn without_address(error: ResolveError) -> Ended {
 /// Builds the request in this order: stored headers, `preserve_path`, `transform`, `headers`, authorization, signatures.
 /// `scripted` is the result of [`script::run`], which covers the first three.
 pub async fn compose<'a>(
-    context: &Context,
-    definition: &'a Definition,
+    network: &Network,
+    subscription: &'a PreparedSubscription,
     destination: &Destination,
     event: &Event,
     scripted: Option<Scripted>,
     label: Label<'_>,
 ) -> Result<Composed<'a>, Ended> {
-    let shape = definition.shape.as_ref().map_err(|error| Ended::unsendable(&error.message))?;
+    let shape = subscription.shape.as_ref().map_err(|error| Ended::unsendable(&error.message))?;
     let draft = match scripted {
         Some(scripted) => scripted.draft,
-        None => outgoing::draft(&destination.url, &definition.settings, shape, event)
+        None => outgoing::draft(&destination.url, &subscription.settings, shape, event)
             .map_err(|error| Ended::unsendable(error.message))?,
     };
-    let token = shape.credentials.token(context, &definition.config, destination.deadline).await;
+    let token = shape.credentials.token(network, &subscription.config, destination.deadline).await;
     let token =
         token.map_err(|error| Ended::unsendable(format!("the OAuth2 token request failed: {error}")))?;
-    let now = context.dependencies.clock.now();
+    let now = network.clock.now();
     let outgoing = outgoing::finish(draft, shape, token.as_deref(), event, label, now)
         .map_err(|error| Ended::unsendable(error.message))?;
-    Ok(Composed { outgoing, shape, config: &definition.config, token })
+    Ok(Composed { outgoing, shape, config: &subscription.config, token })
 }
 
-/// Sends the request and interprets the response. Returns None if its clearance no longer holds.
-pub async fn send(context: &Context, composed: Composed<'_>, destination: Destination) -> Option<Ended> {
+/// Sends the request and interprets the response. Returns None if its erasure check does not pass.
+pub async fn send(network: &Network, composed: Composed<'_>, destination: Destination) -> Option<Ended> {
     let (Composed { outgoing, shape, config, token }, Destination { addresses, deadline, .. }) =
         (composed, destination);
-    let response = match config.sender.send(outgoing, addresses, deadline, &context.cut).await {
+    let response = match config.sender.send(outgoing, addresses, deadline, &network.cut).await {
         Ok(response) => response,
         Err(SendError::Timeout(error)) => return Some(Ended::without_response(Outcome::Timeout, error)),
         Err(SendError::Network { kind, message }) => return Some(Ended::network_error(kind, message)),
@@ -316,11 +326,11 @@ pub async fn send(context: &Context, composed: Composed<'_>, destination: Destin
         shape.credentials.token_was_rejected(token);
     }
     let body = shape.credentials.masked(&response.body, RESPONSE_LIMIT, token.as_deref());
-    Some(responded(context, &response, body))
+    Some(responded(&network.clock, &response, body))
 }
 
 /// `body` is the part of the response that may be stored.
-fn responded(context: &Context, response: &Response, body: Vec<u8>) -> Ended {
+fn responded(clock: &Clock, response: &Response, body: Vec<u8>) -> Ended {
     let outcome = Outcome::from_status(response.status);
     let retry_after =
         matches!(response.status, 429 | 503).then_some(response.retry_after.as_deref()).flatten();
@@ -330,8 +340,7 @@ fn responded(context: &Context, response: &Response, body: Vec<u8>) -> Ended {
         status: Some(response.status),
         error: (outcome != Outcome::Succeeded)
             .then(|| format!("the receiver responded with status {}", response.status)),
-        retry_after: retry_after
-            .and_then(|value| backoff::retry_after(value, context.dependencies.clock.now())),
+        retry_after: retry_after.and_then(|value| backoff::retry_after(value, clock.now())),
         response: body,
         error_kind: None,
         is_script_error: false,
@@ -341,51 +350,37 @@ fn responded(context: &Context, response: &Response, body: Vec<u8>) -> Ended {
 }
 
 /// Returns the event with its body. Loads large bodies only now, when there is enough memory.
-async fn whole_event(context: &Context, job: &Job) -> Result<Event, Halt> {
+async fn whole_event(pool: &Pool, large_bodies: &LargeBodies, job: &Job) -> Result<Event, Halt> {
     if job.fetched.is_erased {
         return Err(Halt::Erased);
     }
     let mut event = job.fetched.event.clone();
     let Some(size) = job.fetched.missing else { return Ok(event) };
-    let kib = (size.unsigned_abs() as usize / 1024 + 1).min(crate::context::BODIES_KIB) as u32;
-    // The body owns the permit, so the memory stays reserved until the attempt ends.
-    let capacity = context.large_bodies.clone().acquire_many_owned(kib).await.map_err(|_| Halt::GiveBack)?;
-    let connection = context.pool.get().await.map_err(|_| Halt::GiveBack)?;
+    let memory = large_bodies.reserve(size.unsigned_abs() as usize).await.ok_or(Halt::GiveBack)?;
+    let connection = pool.get().await.map_err(|_| Halt::GiveBack)?;
     let LargeBody { body, is_erased } =
         store::fetch_body(&connection, &job.claim).await.map_err(|_| Halt::GiveBack)?.ok_or(Halt::Expired)?;
     if is_erased {
         return Err(Halt::Erased);
     }
-    event.body = bytes::Bytes::from_owner(Held { body, _permit: capacity });
+    event.body = memory.hold(body);
     Ok(event)
-}
-
-/// A body with its reserved memory.
-struct Held {
-    body: bytes::Bytes,
-    _permit: OwnedSemaphorePermit,
-}
-
-impl AsRef<[u8]> for Held {
-    fn as_ref(&self) -> &[u8] {
-        &self.body
-    }
 }
 
 /// How much of the lease is left beyond a whole attempt and its recording. None if it does not cover these.
 fn spare_lease(job: &Job) -> Option<Duration> {
-    let push = &job.definition.config.push;
+    let push = &job.subscription.config.push;
     let needed = push.attempt_timeout + push.margin;
     job.lease_until.checked_duration_since(Instant::now() + needed)
 }
 
 /// Checks that the lease covers a whole attempt and its recording, and that the subscription is active (L8).
-async fn still_ours(context: &Context, job: &Job) -> Result<(), Halt> {
+async fn still_ours(pool: &Pool, job: &Job) -> Result<(), Halt> {
     spare_lease(job).ok_or(Halt::GiveBack)?;
     if job.confirmed.elapsed() < FRESH {
         return Ok(());
     }
-    let connection = context.pool.get().await.map_err(|_| Halt::GiveBack)?;
+    let connection = pool.get().await.map_err(|_| Halt::GiveBack)?;
     match store::confirm(&connection, &[&job.claim.subscription]).await {
         Ok(active) if !active.is_empty() => Ok(()),
         _ => Err(Halt::GiveBack),

@@ -1,8 +1,7 @@
 //! The last check before a request is written: its event must not have been erased (L19). A script, name resolution, a
 //! token request and the connection can each take longer than an erasure may.
 
-use crate::attempt::job::Job;
-use crate::store;
+use crate::store::{self, Claimed};
 use hooks_core::db::Pool;
 use std::time::{Duration, Instant};
 
@@ -10,9 +9,9 @@ use std::time::{Duration, Instant};
 /// start much sooner, and need no query.
 const VALID_FOR: Duration = Duration::from_secs(4);
 
-/// The permission to send an event.
+/// Checks whether an event may still be sent.
 #[derive(Debug, Clone)]
-pub struct Clearance {
+pub struct ErasureCheck {
     pool: Pool,
     source: String,
     sequence: i64,
@@ -20,19 +19,13 @@ pub struct Clearance {
     read_at: Instant,
 }
 
-impl Clearance {
-    pub fn new(pool: &Pool, job: &Job) -> Self {
-        let claim = &job.claim;
-        Self {
-            pool: pool.clone(),
-            source: claim.source.clone(),
-            sequence: claim.sequence,
-            read_at: job.confirmed,
-        }
+impl ErasureCheck {
+    pub fn new(pool: &Pool, claim: &Claimed, read_at: Instant) -> Self {
+        Self { pool: pool.clone(), source: claim.source.clone(), sequence: claim.sequence, read_at }
     }
 
     /// Whether the event may be sent now. False if it was erased, or if the database does not respond in time.
-    pub async fn holds(&self) -> bool {
+    pub async fn passes(&self) -> bool {
         if self.read_at.elapsed() < VALID_FOR {
             return true;
         }

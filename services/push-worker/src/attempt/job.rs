@@ -1,10 +1,11 @@
 //! The messages from the claiming loop to attempts, and from attempts to the recorder.
 
-use crate::attempt::subscription::Definition;
+use crate::attempt::subscription::PreparedSubscription;
 use crate::limits::script_queue::Reservation;
 use crate::limits::slots::Slot;
 use crate::limits::window::{Sample, Ticket};
 use crate::store::{Claimed, Fetched, Row};
+use hooks_api::SubscriptionId;
 use std::sync::Arc;
 use std::time::Instant;
 use time::OffsetDateTime;
@@ -13,7 +14,7 @@ use time::OffsetDateTime;
 #[derive(Debug)]
 pub struct Job {
     pub claim: Claimed,
-    pub definition: Arc<Definition>,
+    pub subscription: Arc<PreparedSubscription>,
     /// Whether there were no recent failures at the time of the claim.
     pub was_healthy: bool,
     pub fetched: Fetched,
@@ -45,7 +46,7 @@ pub enum Report {
 }
 
 impl Report {
-    pub fn subscription(&self) -> &str {
+    pub fn subscription(&self) -> &SubscriptionId {
         match self {
             Self::Finished(finished) => &finished.claim.subscription,
             Self::Unsent(claim, _)
@@ -62,7 +63,7 @@ pub struct Finished {
     pub row: Row,
     pub ended: Instant,
     pub claim: Claimed,
-    pub definition: Arc<Definition>,
+    pub subscription: Arc<PreparedSubscription>,
     pub was_healthy: bool,
     /// Whether the row's error comes from the script, and so can quote the event.
     pub is_script_error: bool,

@@ -1,4 +1,4 @@
-//! Runs one attempt of a claimed delivery.
+//! Runs one attempt of a claimed delivery. Begin with `deliver.rs`.
 
 pub mod backoff;
 pub mod config;
@@ -8,6 +8,7 @@ pub mod deliver;
 pub mod erasure_check;
 mod idle_connections;
 pub mod job;
+pub mod network;
 pub mod outcome;
 pub mod outgoing;
 pub mod renewal;

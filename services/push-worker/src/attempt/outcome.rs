@@ -1,28 +1,13 @@
 //! Turns responses and errors into outcomes, and decides the next step of the delivery (README.md, "Outcomes").
 
 use crate::attempt::backoff;
+use crate::work::verdict::Verdict;
 use hooks_api::push::RetrySchedule;
-use hooks_api::{DueReason, FailureReason, Outcome};
+use hooks_api::{FailureReason, Outcome};
 use std::time::Duration;
 
 /// The maximum length of a stored error text, in characters.
 const ERROR_LIMIT: usize = 500;
-
-/// The next step of a delivery.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Verdict {
-    Delivered,
-    /// Retry after this wait, counted from the end of the attempt.
-    Retry(Duration, DueReason),
-    /// Failed permanently, with the stored reason.
-    Failed(FailureReason),
-}
-
-impl Verdict {
-    pub fn is_failure(&self) -> bool {
-        matches!(self, Verdict::Failed(_))
-    }
-}
 
 /// Decides the next step. `attempts` counts all attempts of the cycle, including this one.
 pub fn judge(

@@ -1,9 +1,8 @@
 //! Builds the request to the receiver, in two steps. [`draft`] takes the stored body and headers, without those of the
 //! original connection. [`finish`] adds credentials, signatures and the relay's own headers. A script runs in between.
 
-use crate::attempt::connect::TlsClient;
 use crate::attempt::credentials::{Credentials, Token};
-use crate::attempt::erasure_check::Clearance;
+use crate::attempt::sender::{Outgoing, USER_AGENT};
 use crate::attempt::signing::{self, Signing};
 use hooks_api::FieldError;
 use hooks_api::push::settings::Settings;
@@ -14,8 +13,6 @@ use hooks_verify::{Locations, Message, Signed};
 use std::borrow::Cow;
 use time::OffsetDateTime;
 use url::Url;
-
-pub const USER_AGENT: &str = concat!("hooks/", env!("CARGO_PKG_VERSION"));
 
 const CREDENTIALS: [&str; 2] = ["cookie", "authorization"];
 /// The provider's headers that a new Standard Webhooks signature replaces.
@@ -52,21 +49,6 @@ pub struct Draft {
     /// The destination, with the path and query to send. It has the origin of the subscription's URL.
     pub url: Url,
     pub request: Request,
-}
-
-/// A request ready to be sent.
-#[derive(Clone, derive_more::Debug)]
-pub struct Outgoing {
-    /// The destination. The target of the request can have another query, because some schemes sign there.
-    #[debug(skip)]
-    pub url: Url,
-    #[debug(skip)]
-    pub request: Request,
-    /// None uses the machine's authorities and no client certificate.
-    pub tls: Option<TlsClient>,
-    /// The sender checks it when it has a connection. None if the request contains no stored event.
-    #[debug(skip)]
-    pub clearance: Option<Clearance>,
 }
 
 /// Applies the stored headers and `preserve_path`. Fails if the event's path could lead outside `url`.
@@ -110,7 +92,7 @@ pub fn finish(
         signing::hooks_signature(&shape.secrets, now.unix_timestamp(), &event.event_id, &request.body);
     request.set("X-Hooks-Signature", &value);
     request.check().map_err(|error| error.to_string())?;
-    Ok(Outgoing { url, request, tls: shape.credentials.tls.clone(), clearance: None })
+    Ok(Outgoing { url, request, tls: shape.credentials.tls.clone(), erasure_check: None })
 }
 
 fn set_own(request: &mut Request, event: &Event, label: Label<'_>) {

@@ -1,6 +1,6 @@
 //! Renews the provider's signature of late deliveries (shared/docs/concepts/stale-signatures.md).
 
-use crate::store::StoredDefinition;
+use crate::store::StoredSubscription;
 use hooks_api::SignatureRenewal;
 use hooks_core::event::Event;
 use hooks_core::sealed::{Keyring, Location};
@@ -33,7 +33,7 @@ pub struct Renewal {
 
 impl Renewal {
     /// Returns None if the subscription renews no signatures.
-    pub fn new(stored: &StoredDefinition, keyring: &Keyring) -> Option<Self> {
+    pub fn new(stored: &StoredSubscription, keyring: &Keyring) -> Option<Self> {
         let settings = &stored.stored.settings;
         let has_scheme = stored.renew_after.as_object().is_some_and(|schemes| !schemes.is_empty());
         (has_scheme && settings.resign && settings.signing == "hooks").then(|| Self {

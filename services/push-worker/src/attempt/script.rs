@@ -2,15 +2,22 @@
 
 use crate::attempt::credentials::MIN_URL_SECRET_LENGTH;
 use crate::attempt::outgoing::{self, Draft};
-use crate::attempt::subscription::Definition;
-use crate::context::Context;
+use crate::attempt::subscription::PreparedSubscription;
 use crate::limits::script_queue::Reservation;
+use crate::metrics::Metrics;
 use hooks_api::push::encrypted::MASK;
 use hooks_core::event::{Event, Header};
 use hooks_http1::request_target;
-use hooks_transform::{Input, Outcome, Run, Transformed};
+use hooks_transform::{Input, Outcome, Run, Runner, Transformed};
 use std::time::Duration;
 use url::Url;
+
+/// Runs scripts and measures them. Cheap to clone.
+#[derive(Debug, Clone)]
+pub struct Scripts {
+    pub runner: Runner,
+    pub metrics: Metrics,
+}
 
 /// The request that a script has returned.
 #[derive(Debug)]
@@ -47,26 +54,26 @@ impl Scripted {
 
 /// Returns None if the subscription has no script. Waits at most `wait` for a turn.
 pub async fn run(
-    context: &Context,
-    definition: &Definition,
+    scripts: &Scripts,
+    subscription: &PreparedSubscription,
     event: &Event,
     wait: Duration,
     reservation: Option<Reservation>,
 ) -> Result<Option<Scripted>, NoRequest> {
-    let Some(script) = &definition.settings.transform else { return Ok(None) };
+    let Some(script) = &subscription.settings.transform else { return Ok(None) };
     // Boxed, so that attempts without a script stay small.
-    Box::pin(transform(context, definition, script, event, wait, reservation)).await.map(Some)
+    Box::pin(transform(scripts, subscription, script, event, wait, reservation)).await.map(Some)
 }
 
 async fn transform(
-    context: &Context,
-    definition: &Definition,
+    scripts: &Scripts,
+    subscription: &PreparedSubscription,
     script: &str,
     event: &Event,
     wait: Duration,
     reservation: Option<Reservation>,
 ) -> Result<Scripted, NoRequest> {
-    let (settings, shape) = (&definition.settings, definition.shape.as_ref().map_err(unsendable)?);
+    let (settings, shape) = (&subscription.settings, subscription.shape.as_ref().map_err(unsendable)?);
     let base_url = Url::parse(&settings.url).map_err(unsendable)?;
     let draft = outgoing::draft(&base_url, settings, shape, event).map_err(unsendable)?;
     let masked_target = shape.locations.target(&event.target);
@@ -80,8 +87,8 @@ async fn transform(
         masked_target: &masked_target,
         is_credential: &shape.locations.hidden_from_scripts(&event.target, &event.headers),
     };
-    let run = context.scripts.run(&definition.id, script, input, wait).await;
-    let Transformed { mut request, url, changed } = *output(context, run, reservation, &base_url)?;
+    let run = scripts.runner.run(&subscription.id, script, input, wait).await;
+    let Transformed { mut request, url, changed } = *output(&scripts.metrics, run, reservation, &base_url)?;
     let has_new_content = changed.body || changed.method;
     let is_broken =
         shape.locations.remove_broken_signature(&mut request.headers, has_new_content, &changed.headers);
@@ -90,7 +97,7 @@ async fn transform(
 
 /// Measures a run and returns its request.
 fn output(
-    context: &Context,
+    metrics: &Metrics,
     run: Run,
     reservation: Option<Reservation>,
     url: &Url,
@@ -99,13 +106,13 @@ fn output(
         Ok(Outcome::Send(transformed)) => Ok(transformed),
         Ok(Outcome::Cancel) => Err(NoRequest::Cancelled),
         Err(hooks_transform::Error::Script(error)) => {
-            context.metrics.script_failures.inc();
+            metrics.script_failures.inc();
             Err(NoRequest::Failed(without_url(error.to_string(), url)))
         }
         Err(hooks_transform::Error::NoTurn) => return Err(NoRequest::NoTurn),
         Err(error @ hooks_transform::Error::Unavailable(_)) => return Err(unsendable(error)),
     };
-    context.metrics.script_seconds.observe(run.duration.as_secs_f64());
+    metrics.script_seconds.observe(run.duration.as_secs_f64());
     reservation.into_iter().for_each(|reservation| reservation.finish(run.duration));
     result
 }

@@ -2,18 +2,22 @@
 
 use crate::attempt::connect::{Connection, Connector, Route};
 pub use crate::attempt::connect::{SendError, TlsClient};
+use crate::attempt::erasure_check::ErasureCheck;
 use crate::attempt::idle_connections::Idle;
-use crate::attempt::outgoing::Outgoing;
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use hooks_api::ErrorKind;
 use hooks_core::config::PushSettings;
 use hooks_core::service::StartError;
+use hooks_http1::Request;
 use std::net::SocketAddr;
 use std::pin::pin;
 use std::time::Duration;
 use tokio::time::{Instant, sleep_until, timeout, timeout_at};
 use tokio_util::sync::CancellationToken;
+use url::Url;
+
+pub const USER_AGENT: &str = concat!("hooks/", env!("CARGO_PKG_VERSION"));
 
 /// How much to read of a response body. If it is longer, the connection is not reused.
 const BODY_LIMIT: usize = 16 << 10;
@@ -23,6 +27,21 @@ const BODY_TIME: Duration = Duration::from_secs(2);
 /// it has seen the data that arrived in the meantime. The runtime reads its sockets before the next timer fires, so any
 /// short time is enough.
 const LAST_LOOK: Duration = Duration::from_millis(5);
+
+/// A request ready to be sent.
+#[derive(Clone, derive_more::Debug)]
+pub struct Outgoing {
+    /// The destination. The target of the request can have another query, because some schemes sign there.
+    #[debug(skip)]
+    pub url: Url,
+    #[debug(skip)]
+    pub request: Request,
+    /// None uses the machine's authorities and no client certificate.
+    pub tls: Option<TlsClient>,
+    /// The sender checks it when it has a connection. None if the request contains no stored event.
+    #[debug(skip)]
+    pub erasure_check: Option<ErasureCheck>,
+}
 
 /// A response with the beginning of its body.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -79,14 +98,14 @@ impl HttpSender {
                 connected = self.connector.connect(&route) => connected?,
             },
         };
-        if let Some(clearance) = &outgoing.clearance {
+        if let Some(check) = &outgoing.erasure_check {
             tokio::select! {
                 biased;
-                holds = clearance.holds() => if !holds { return Err(SendError::Withheld) },
+                passes = check.passes() => if !passes { return Err(SendError::Withheld) },
                 _ = ended(deadline, cut) => return Err(SendError::Withheld),
             }
         }
-        self.connector.adapt(&mut outgoing, &route);
+        self.connector.adapt(&mut outgoing.request, &route);
         let head = outgoing.request.head(&route.authority);
         let began = Instant::now();
         let mut sending = pin!(hooks_http1::send(stream, &head, &outgoing.request.body));
@@ -176,7 +195,6 @@ mod tests {
     use super::*;
     use futures_util::FutureExt;
     use tokio::io::AsyncWriteExt;
-    use url::Url;
 
     #[tokio::test]
     async fn status_is_kept_when_the_body_is_cut_off() {

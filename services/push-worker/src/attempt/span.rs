@@ -23,8 +23,8 @@ pub fn attempted(
         ("hooks.source", event.source.clone().into()),
         ("hooks.event_id", event.event_id.clone().into()),
         ("hooks.sequence", event.sequence.into()),
-        ("hooks.subscription", job.definition.id.clone().into()),
-        ("hooks.delivery", job.claim.id.clone().into()),
+        ("hooks.subscription", job.claim.subscription.as_str().to_owned().into()),
+        ("hooks.delivery", job.claim.id.as_str().to_owned().into()),
         ("hooks.attempt", i64::from(job.claim.attempts.saturating_add(1)).into()),
         ("hooks.outcome", outcome.as_str().into()),
     ];

@@ -1,25 +1,24 @@
-//! The data of a subscription that its attempts need.
+//! Decrypts and parses the settings of a subscription once, for all its attempts.
 
 use crate::attempt::config::WorkerConfig;
 use crate::attempt::credentials::Credentials;
 use crate::attempt::outgoing::{Shape, without_query};
 use crate::attempt::renewal::Renewal;
 use crate::attempt::signing::Signing;
-use crate::context::Context;
-use crate::store::StoredDefinition;
-use hooks_api::FieldError;
+use crate::store::StoredSubscription;
 use hooks_api::push::RetrySchedule;
 use hooks_api::push::settings::Settings;
+use hooks_api::{FieldError, SubscriptionId};
 use hooks_core::sealed::{Keyring, Location};
 use hooks_core::sources::Snapshot;
 use hooks_core::{Secret, encrypted_settings};
 use hooks_verify::Locations;
 use std::sync::Arc;
 
-/// A subscription. Each claim checks its version, so that every attempt uses the current URL and secrets.
+/// A subscription, ready for sending. Each claim checks its version, so that every attempt uses the current URL and secrets.
 #[derive(Debug)]
-pub struct Definition {
-    pub id: String,
+pub struct PreparedSubscription {
+    pub id: SubscriptionId,
     /// Includes the encrypted settings, unless `shape` is an error.
     pub settings: Settings,
     /// The URL for the history, without query and user.
@@ -32,35 +31,40 @@ pub struct Definition {
     pub config: Arc<WorkerConfig>,
 }
 
-impl Definition {
-    pub fn read(stored: &StoredDefinition, context: &Context, config: Arc<WorkerConfig>) -> Self {
+impl PreparedSubscription {
+    pub fn new(
+        stored: &StoredSubscription,
+        keyring: &Keyring,
+        sources: &Snapshot,
+        config: Arc<WorkerConfig>,
+    ) -> Self {
         let settings = &stored.stored.settings;
         let schedule = settings.retry.as_ref().and_then(|value| RetrySchedule::from_value(value).ok());
-        let decrypted = decrypted_settings(stored, &context.keyring);
+        let decrypted = decrypted_settings(stored, keyring);
         let shape = decrypted
             .as_ref()
             .map_err(Clone::clone)
-            .and_then(|settings| shape(stored, settings, &context.keyring, &context.sources.current()));
+            .and_then(|settings| shape(stored, settings, keyring, sources));
         Self {
             id: stored.id.clone(),
             shown_url: without_query(&settings.url),
             shape,
             schedule: schedule.unwrap_or_else(|| config.push.retry.clone()),
-            renewal: Renewal::new(stored, &context.keyring),
+            renewal: Renewal::new(stored, keyring),
             settings: decrypted.unwrap_or_else(|_| settings.clone()),
             config,
         }
     }
 }
 
-fn decrypted_settings(stored: &StoredDefinition, keyring: &Keyring) -> Result<Settings, FieldError> {
+fn decrypted_settings(stored: &StoredSubscription, keyring: &Keyring) -> Result<Settings, FieldError> {
     let encrypted = encrypted_settings::open(keyring, &stored.id, stored.encrypted_settings.as_deref())
         .map_err(|error| format!("cannot decrypt the settings of the subscription: {error}"))?;
     Ok(stored.stored.settings.clone().with_encrypted(encrypted))
 }
 
 fn shape(
-    stored: &StoredDefinition,
+    stored: &StoredSubscription,
     settings: &Settings,
     keyring: &Keyring,
     sources: &Snapshot,
@@ -75,7 +79,7 @@ fn shape(
     Ok(Shape { signing, secrets, locations, credentials: Credentials::new(settings)? })
 }
 
-fn secrets(stored: &StoredDefinition, keyring: &Keyring) -> Result<Vec<Secret>, FieldError> {
+fn secrets(stored: &StoredSubscription, keyring: &Keyring) -> Result<Vec<Secret>, FieldError> {
     let open = |sealed: &[u8], column| {
         let place = Location { row: &stored.id, column };
         keyring.open(sealed, place).map_err(|error| format!("cannot decrypt the signing secret: {error}"))

@@ -4,7 +4,8 @@
 use crate::limits::script_queue::ScriptQueue;
 use crate::limits::slots::Capacity;
 use crate::limits::window::Windows;
-use crate::store::{self, Claimed, Fetched, Lease, Pick, Picked, Quota, Reclaimed, StoredDefinition, Take};
+use crate::store::{self, Claimed, Fetched, Lease, Pick, Picked, Quota, Reclaimed, StoredSubscription, Take};
+use hooks_api::SubscriptionId;
 use hooks_core::db::{Connection, Transaction};
 use std::collections::{HashMap, HashSet};
 use std::time::{Duration, Instant};
@@ -32,7 +33,7 @@ pub struct ClaimRequest {
     pub lease: Lease,
     /// The sources and subscriptions to look at.
     pub sources: Vec<String>,
-    pub subscriptions: Vec<String>,
+    pub subscriptions: Vec<SubscriptionId>,
     pub paused_sources: Vec<String>,
     pub capacity: Capacity,
     pub windows: Windows,
@@ -49,16 +50,16 @@ pub struct Batch {
     /// A time before the claim. No lease ends before this time plus its length.
     pub started: Instant,
     pub claims: Vec<Claimed>,
-    pub subscriptions: HashMap<String, Picked>,
-    /// Those that the worker did not have.
-    pub definitions: Vec<StoredDefinition>,
+    pub subscriptions: HashMap<SubscriptionId, Picked>,
+    /// The subscriptions whose current settings the worker did not have.
+    pub loaded: Vec<StoredSubscription>,
     /// By source and sequence. The event of a claim is missing only if it no longer exists.
     pub events: HashMap<(String, i64), Fetched>,
     /// The subscriptions that were still active after the time `confirmed`.
-    pub active: HashSet<String>,
+    pub active: HashSet<SubscriptionId>,
     pub confirmed: Instant,
     /// The subscriptions that may have more to send.
-    pub unfinished: Vec<(String, Again)>,
+    pub unfinished: Vec<(SubscriptionId, Again)>,
     /// A delivery that failed because it lost too many claims.
     pub failed: Option<Claimed>,
 }
@@ -82,7 +83,7 @@ pub struct ClaimError {
 /// Where to find the claims of an interrupted commit.
 #[derive(Debug, Clone)]
 pub struct Unknown {
-    pub subscriptions: Vec<String>,
+    pub subscriptions: Vec<SubscriptionId>,
     pub tokens: Vec<Uuid>,
 }
 
@@ -92,7 +93,7 @@ impl From<tokio_postgres::Error> for ClaimError {
     }
 }
 
-/// Claims deliveries. `is_known` says whether the worker has the current definition of a subscription. After an error, the
+/// Claims deliveries. `is_known` says whether the worker has the current settings of a subscription. After an error, the
 /// session is broken or not in a transaction.
 pub async fn claim(
     connection: &Connection,
@@ -143,18 +144,15 @@ async fn take(
     tokens: &mut Vec<Uuid>,
 ) -> Result<(), tokio_postgres::Error> {
     reclaim(connection, request, quotas, batch, tokens).await?;
-    let unknown: Vec<&str> = quotas
-        .iter()
-        .filter(|quota| !is_known(&quota.picked))
-        .map(|quota| quota.picked.id.as_str())
-        .collect();
-    let take = Take { lease: &request.lease, quotas, definitions: &unknown, inline: request.inline };
+    let unknown: Vec<&SubscriptionId> =
+        quotas.iter().filter(|quota| !is_known(&quota.picked)).map(|quota| &quota.picked.id).collect();
+    let take = Take { lease: &request.lease, quotas, to_load: &unknown, inline: request.inline };
     batch.confirmed = Instant::now();
     let taken = store::take(connection, transaction, &take, tokens).await?;
     let named = |fetched: Fetched| ((fetched.event.source.clone(), fetched.event.sequence), fetched);
     batch.claims.extend(taken.claims);
     batch.events.extend(taken.events.into_iter().map(named));
-    (batch.definitions, batch.active) = (taken.definitions, taken.active);
+    (batch.loaded, batch.active) = (taken.loaded, taken.active);
     let is_missing = |claim: &&Claimed| !batch.events.contains_key(&(claim.source.clone(), claim.sequence));
     let missing: Vec<&Claimed> = batch.claims.iter().filter(is_missing).collect();
     if !missing.is_empty() {
@@ -172,7 +170,7 @@ async fn reclaim(
     tokens: &mut Vec<Uuid>,
 ) -> Result<(), tokio_postgres::Error> {
     let lost = quotas.iter().filter(|quota| quota.picked.has_lost && quota.limit > 0);
-    let lost: Vec<&str> = lost.map(|quota| quota.picked.id.as_str()).collect();
+    let lost: Vec<&SubscriptionId> = lost.map(|quota| &quota.picked.id).collect();
     if lost.is_empty() || !request.capacity.may_reclaim {
         return Ok(());
     }
@@ -231,7 +229,7 @@ impl Batch {
             started: Instant::now(),
             claims: Vec::new(),
             subscriptions: HashMap::new(),
-            definitions: Vec::new(),
+            loaded: Vec::new(),
             events: HashMap::new(),
             active: HashSet::new(),
             confirmed: Instant::now(),
@@ -243,16 +241,16 @@ impl Batch {
     /// Keeps the subscriptions, and notes which of them may have more to send.
     fn keep(&mut self, quotas: Vec<Quota>) {
         // For each subscription: how many it got, its newest event, and its open requests.
-        let mut got: HashMap<&str, (usize, i64, usize)> = HashMap::new();
+        let mut got: HashMap<&SubscriptionId, (usize, i64, usize)> = HashMap::new();
         for claim in &self.claims {
             let (count, sequence, in_flight) = got.entry(&claim.subscription).or_default();
             (*count, *sequence, *in_flight) =
                 (*count + 1, claim.sequence.max(*sequence), (*in_flight).max(claim.in_flight as usize));
         }
         for Quota { picked, window, limit, is_limited_by_script } in quotas {
-            let (count, sequence, in_flight) = got.get(picked.id.as_str()).copied().unwrap_or_default();
+            let (count, sequence, in_flight) = got.get(&picked.id).copied().unwrap_or_default();
             let has_more = picked.has_due || picked.has_more && sequence < picked.newest;
-            // The queue of scripts puts such a subscription on the agenda when it has room.
+            // The queue of scripts puts such a subscription on the work list when it has room.
             let waits_for_script = is_limited_by_script && count >= limit;
             if has_more && !waits_for_script {
                 let of_rate = picked.rate.and_then(|rate| Duration::try_from_secs_f32(rate.recip()).ok());

@@ -1,5 +1,9 @@
-//! Finds due deliveries, claims them under a lease, and starts their attempts.
+//! Finds due deliveries, claims them under a lease, and starts their attempts. Begin with `claimer.rs`.
 
 pub mod batch;
+pub mod cache;
 pub mod claimer;
 pub mod filtering;
+pub mod scan;
+pub mod start;
+pub mod status;

@@ -1,5 +1,18 @@
 //! Limits how much a worker claims and sends at the same time.
 
+pub mod bodies;
 pub mod script_queue;
 pub mod slots;
 pub mod window;
+
+use script_queue::ScriptQueue;
+use slots::Slots;
+use window::Windows;
+
+/// A claim stays within these limits, and each of its jobs takes a place in them.
+#[derive(Debug)]
+pub struct Limits {
+    pub slots: Slots,
+    pub windows: Windows,
+    pub script_queue: ScriptQueue,
+}

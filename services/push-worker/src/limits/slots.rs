@@ -1,6 +1,7 @@
 //! Limits how many deliveries a worker holds at the same time (README.md, "Reserved capacity"). Subscriptions whose
 //! last attempt did not succeed are called unproven.
 
+use hooks_api::SubscriptionId;
 use parking_lot::{Mutex, MutexGuard};
 use prometheus_client::metrics::gauge::Gauge;
 use std::collections::HashMap;
@@ -18,8 +19,8 @@ pub struct Slots {
 struct Taken {
     all: usize,
     /// By subscription.
-    held: HashMap<String, usize>,
-    unproven: HashMap<String, usize>,
+    held: HashMap<SubscriptionId, usize>,
+    unproven: HashMap<SubscriptionId, usize>,
     /// Whether the worker holds a delivery that was claimed alone (L11).
     has_lone: bool,
 }
@@ -28,7 +29,7 @@ struct Taken {
 #[derive(Debug)]
 pub struct Slot {
     slots: Slots,
-    subscription: String,
+    subscription: SubscriptionId,
     proven: bool,
     alone: bool,
 }
@@ -43,7 +44,7 @@ pub struct Capacity {
     /// All free slots.
     pub free: usize,
     /// How many deliveries each subscription holds.
-    pub held: HashMap<String, usize>,
+    pub held: HashMap<SubscriptionId, usize>,
     /// How many unproven subscriptions may take together, beyond the first one of each.
     pub more_for_unproven: usize,
     /// Whether a delivery may be claimed alone (L11).
@@ -52,7 +53,7 @@ pub struct Capacity {
 
 impl Capacity {
     /// How many deliveries one of `all` subscriptions in a claim may take. If it is unproven, `unproven` says how many of them are.
-    pub fn share(&self, subscription: &str, all: usize, unproven: Option<usize>) -> usize {
+    pub fn share(&self, subscription: &SubscriptionId, all: usize, unproven: Option<usize>) -> usize {
         let held = self.held.get(subscription).copied().unwrap_or_default();
         let first = usize::from(held == 0);
         // Even if all take as many, a third of what this one holds stays free. So slow receivers never fill a worker.
@@ -93,22 +94,23 @@ impl Slots {
     }
 
     /// Takes a slot. The caller has claimed no more than the capacity, and nobody else takes slots.
-    pub fn take(&self, subscription: &str, proven: bool, alone: bool) -> Slot {
+    pub fn take(&self, subscription: &SubscriptionId, proven: bool, alone: bool) -> Slot {
         let mut taken = self.lock();
         taken.all += 1;
         taken.has_lone |= alone;
-        *taken.held.entry(subscription.to_owned()).or_default() += 1;
+        *taken.held.entry(subscription.clone()).or_default() += 1;
         if !proven {
-            *taken.unproven.entry(subscription.to_owned()).or_default() += 1;
+            *taken.unproven.entry(subscription.clone()).or_default() += 1;
         }
         self.in_flight.inc();
-        Slot { slots: self.clone(), subscription: subscription.to_owned(), proven, alone }
+        Slot { slots: self.clone(), subscription: subscription.clone(), proven, alone }
     }
 }
 
 impl Drop for Slot {
     fn drop(&mut self) {
-        let give_back = |counts: &mut HashMap<String, usize>| match counts.get_mut(&self.subscription) {
+        let give_back = |counts: &mut HashMap<SubscriptionId, usize>| match counts.get_mut(&self.subscription)
+        {
             Some(count) if *count > 1 => *count -= 1,
             _ => drop(counts.remove(&self.subscription)),
         };
@@ -132,7 +134,7 @@ mod tests {
         let mut held = Vec::new();
         loop {
             let (capacity, before) = (slots.capacity(), held.len());
-            for id in (0..subscriptions).map(|n| format!("{proven} {n}")) {
+            for id in (0..subscriptions).map(|n| SubscriptionId::from(format!("{proven} {n}"))) {
                 let share = capacity.share(&id, subscriptions, (!proven).then_some(subscriptions));
                 held.extend((0..share).map(|_| slots.take(&id, proven, false)));
             }
@@ -148,7 +150,7 @@ mod tests {
         for (subscriptions, proven, limit) in [(1, true, 768), (8, true, 990), (20, false, 276)] {
             let held = fill(&slots, subscriptions, proven);
             assert!((limit - 20..=limit).contains(&held.len()), "{subscriptions}: {}", held.len());
-            assert!(slots.capacity().share("another", 1, Some(1)) > 0);
+            assert!(slots.capacity().share(&"another".into(), 1, Some(1)) > 0);
         }
         assert_eq!(slots.capacity().free, 1024);
     }

@@ -1,7 +1,10 @@
 //! Events that push still needs, and their expiry after the backlog limit.
 
+use super::error::Error;
 use super::partition::Partition;
-use super::{Error, Settings, statements};
+use super::settings::Settings;
+use super::statements;
+use hooks_api::SubscriptionId;
 use hooks_core::db::{Connection, describe, transaction};
 use hooks_core::ids;
 use serde_json::json;
@@ -26,14 +29,14 @@ pub async fn expire(
     let lost = under_cursor_locks(connection, source, async {
         let lost = connection.rows(statements::EXPIRE_BACKLOG, &[&source, &from, &before]).await?;
         let skipping = lost.iter().filter(|row| row.get::<_, i64>("events") > 0);
-        let skipping: Vec<&str> = skipping.map(|row| row.get("subscription_id")).collect();
+        let skipping: Vec<SubscriptionId> = skipping.map(|row| row.get("subscription_id")).collect();
         connection.run(statements::KEEP_ORDER, &[&skipping]).await?;
         Ok(lost)
     })
     .await?;
     let mut total = 0;
     for row in lost {
-        let subscription: String = row.get("subscription_id");
+        let subscription: SubscriptionId = row.get("subscription_id");
         let (deliveries, events): (i64, i64) = (row.get("deliveries"), row.get("events"));
         let count = deliveries + events;
         if count == 0 {
@@ -50,7 +53,7 @@ pub async fn expire(
 async fn announce(
     connection: &Connection,
     settings: &Settings,
-    subscription: &str,
+    subscription: &SubscriptionId,
     source: &str,
     deliveries: i64,
     events: i64,
@@ -65,7 +68,7 @@ async fn announce(
         )
         .await;
     if let Err(error) = done {
-        log::warn!(subscription; "could not announce expired events on hooks.system: {}", describe(&error));
+        log::warn!(subscription = subscription.as_str(); "could not announce expired events on hooks.system: {}", describe(&error));
     }
 }
 

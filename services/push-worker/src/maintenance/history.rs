@@ -1,8 +1,10 @@
 //! Deletes old finished deliveries with their attempts, and other rows that refer to deleted events.
 
+use super::error::Error;
 use super::partition::Partition;
 use super::report::Report;
-use super::{Error, Settings, statements};
+use super::settings::Settings;
+use super::statements;
 use hooks_core::db::Connection;
 
 /// Rows per delete. The statements contain the same number.

@@ -4,8 +4,9 @@
 //! next run finishes it. PostgreSQL detaches in two transactions; between them the partition is *pending* and invisible
 //! to new statements. Other sessions never wait for us longer than the lock timeout.
 
+use super::error::Error;
 use super::report::Report;
-use super::{Error, statements};
+use super::statements;
 use hooks_core::day::Day;
 use hooks_core::db::{Connection, Failure, FromRow, failure_kind};
 use std::time::Duration;

@@ -1,9 +1,12 @@
 //! Applies retention to the event log. If everything in a partition has expired, the partition is dropped, which is
 //! cheap. If only some sources have expired, their events are deleted in small batches.
 
+use super::error::Error;
 use super::partition::{self, Dropped, Partition, Step};
 use super::report::Report;
-use super::{Error, Retentions, Settings, backlog, history, statements};
+use super::retentions::Retentions;
+use super::settings::Settings;
+use super::{backlog, history, statements};
 use hooks_core::config::Retention;
 use hooks_core::db::{Connection, Failure, failure_kind};
 use std::time::Duration;

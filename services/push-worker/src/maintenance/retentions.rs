@@ -1,6 +1,7 @@
 //! The retention of each source. Every run reads it anew, because the API may have changed it since the last one.
 
-use super::{Error, statements};
+use super::error::Error;
+use super::statements;
 use hooks_core::config::{Config, Retention};
 use hooks_core::db::Connection;
 use hooks_core::sources::Snapshot;

@@ -1,8 +1,10 @@
 //! Runs maintenance in the background of a push-worker: at start, after a reload, and every
 //! `push.maintenance_every`. Or once, instead of the worker.
 
-use super::{Error, Report, RunResult, Settings, open, run_once};
-use crate::attempt::config::WorkerConfig;
+use super::error::Error;
+use super::report::Report;
+use super::run::{RunResult, open, run_once};
+use super::settings::Settings;
 use hooks_core::Config;
 use hooks_core::admin::Readiness;
 use hooks_core::db::Target;
@@ -18,19 +20,39 @@ pub const CONDITION: &str = "maintenance";
 /// Used after a failure, and until the database is migrated.
 const RETRY_INTERVAL: Duration = Duration::from_secs(30);
 
+/// Where, how and how often maintenance runs. A reload replaces it.
+#[derive(Debug)]
+pub struct Schedule {
+    target: Target,
+    settings: Settings,
+    interval: Duration,
+}
+
+impl Schedule {
+    /// # Errors
+    /// If the maintenance URL is invalid.
+    pub fn new(config: &Config) -> Result<Self, StartError> {
+        Ok(Self {
+            target: target(config)?,
+            settings: Settings::from(config),
+            interval: config.push.maintenance_every,
+        })
+    }
+}
+
 /// Runs until shutdown. If the role lacks permissions, `/readyz` mentions it but stays ready, because the push-worker
 /// itself still works.
 pub fn spawn(
-    mut configs: watch::Receiver<Arc<WorkerConfig>>,
+    mut schedules: watch::Receiver<Arc<Schedule>>,
     readiness: Readiness,
     shutdown: CancellationToken,
 ) -> tokio::task::JoinHandle<()> {
     tokio::spawn(async move {
         let mut first = true;
         loop {
-            let config = configs.borrow_and_update().clone();
-            let interval = config.push.maintenance_every;
-            let pause = match run(&config.maintenance_target, &config.maintenance).await {
+            let schedule = schedules.borrow_and_update().clone();
+            let interval = schedule.interval;
+            let pause = match run(&schedule.target, &schedule.settings).await {
                 Ok(RunResult::Done(report)) => {
                     readiness.note(CONDITION, None);
                     log_report(&report);
@@ -60,7 +82,7 @@ pub fn spawn(
             first = false;
             tokio::select! {
                 () = tokio::time::sleep(pause) => {}
-                Ok(()) = configs.changed() => {}
+                Ok(()) = schedules.changed() => {}
                 () = shutdown.cancelled() => return,
             }
         }

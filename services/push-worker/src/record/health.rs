@@ -2,20 +2,21 @@
 //! separate transactions, so nothing here may be needed to keep a promise: the schema disables a subscription together
 //! with the failure (`after_failure`).
 
+use crate::attempt::config::LiveConfig;
 use crate::attempt::job::Finished;
-use crate::attempt::outcome::Verdict;
-use crate::context::Context;
 use crate::store::{self, Claimed, Health, LastFailure, Suppressed};
-use hooks_api::{FailureReason, Outcome};
+use crate::work::list::WorkList;
+use crate::work::verdict::Verdict;
+use hooks_api::{FailureReason, Outcome, SubscriptionId};
 use hooks_core::backlog;
 use hooks_core::config::SYSTEM_SOURCE;
-use hooks_core::db::{Connection, StoreError, notify_once};
+use hooks_core::db::{Connection, Pool, StoreError, notify_once};
 use hooks_http1::destination::origin;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::sync::mpsc;
+use tokio::sync::{Notify, mpsc};
 
 /// The type of the event about deliveries that failed permanently.
 pub const DELIVERY_FAILED: &str = "delivery.failed";
@@ -29,15 +30,15 @@ const REPORT_INTERVAL: Duration = Duration::from_secs(20);
 
 /// The result of a delivery, as far as it matters for the health of the receiver and for reports.
 #[derive(Debug, Clone)]
-pub struct FollowUp {
-    subscription: String,
+pub struct HealthUpdate {
+    subscription: SubscriptionId,
     source: String,
     outcome: Option<Outcome>,
     last: LastFailure,
     failed: Option<Value>,
 }
 
-impl FollowUp {
+impl HealthUpdate {
     /// Returns None if nothing changes, because a healthy receiver accepted the event.
     pub fn new(finished: &Finished) -> Option<Self> {
         let (claim, row) = (&finished.claim, &finished.row);
@@ -53,7 +54,7 @@ impl FollowUp {
             Verdict::Failed(reason) => Some(json!({
                 "delivery_id": claim.id, "source": claim.source, "sequence": claim.sequence, "reason": reason,
                 "attempts": claim.attempts + i32::from(row.sent), "outcome": row.outcome, "status": row.status,
-                "error": error, "url": origin(&finished.definition.settings.url),
+                "error": error, "url": origin(&finished.subscription.settings.url),
             })),
             _ => None,
         };
@@ -87,18 +88,28 @@ impl FollowUp {
     }
 }
 
+/// Stores health updates and reports failed deliveries.
+#[derive(Debug)]
+pub struct HealthTracker {
+    pub pool: Pool,
+    pub config: LiveConfig,
+    pub work: Arc<WorkList>,
+    /// Wakes the task that reports incidents.
+    pub new_incidents: Arc<Notify>,
+}
+
 /// Runs until all senders are dropped.
-pub async fn run(context: Arc<Context>, mut follow_ups: mpsc::Receiver<FollowUp>) {
+pub async fn run(tracker: HealthTracker, mut updates: mpsc::Receiver<HealthUpdate>) {
     let mut waiting = Vec::new();
     let mut report_due = tokio::time::interval(REPORT_INTERVAL);
     loop {
         tokio::select! {
-            count = follow_ups.recv_many(&mut waiting, 1000) => {
+            count = updates.recv_many(&mut waiting, 1000) => {
                 if count == 0 {
                     return;
                 }
                 let batch = std::mem::take(&mut waiting);
-                if let Err(error) = follow(&context, batch).await {
+                if let Err(error) = apply(&tracker, batch).await {
                     log::warn!("cannot update the health of receivers or report failures: {error}");
                 }
                 if count < 1000 {
@@ -106,7 +117,7 @@ pub async fn run(context: Arc<Context>, mut follow_ups: mpsc::Receiver<FollowUp>
                 }
             }
             _ = report_due.tick() => {
-                if let Err(error) = report_suppressed(&context).await {
+                if let Err(error) = report_suppressed(&tracker.pool, &tracker.config).await {
                     log::debug!("cannot report earlier failures, trying again later: {error}");
                 }
             }
@@ -114,23 +125,24 @@ pub async fn run(context: Arc<Context>, mut follow_ups: mpsc::Receiver<FollowUp>
     }
 }
 
-async fn follow(context: &Context, batch: Vec<FollowUp>) -> Result<(), StoreError> {
-    let connection = context.pool.get().await?;
+async fn apply(tracker: &HealthTracker, batch: Vec<HealthUpdate>) -> Result<(), StoreError> {
+    let HealthTracker { pool, config, work, new_incidents } = tracker;
+    let connection = pool.get().await?;
     let health = health_by_subscription(&batch);
     let mut appended = false;
     if !health.is_empty() {
         for subscription in
-            store::update_health(&connection, context.config().push.disable_after, &health).await?
+            store::update_health(&connection, config.current().push.disable_after, &health).await?
         {
             let deliveries = backlog::restart(&connection, &subscription).await?;
-            log::info!(subscription, deliveries; "the receiver has recovered, sending its backlog");
-            context.new_incidents.notify_one();
-            context.agenda.add(&subscription);
+            log::info!(subscription = subscription.as_str(), deliveries; "the receiver has recovered, sending its backlog");
+            new_incidents.notify_one();
+            work.add(&subscription);
             notify_once(&connection, "!push").await;
         }
     }
     for ((subscription, source), (count, details)) in failures(&batch) {
-        appended |= report_failures(context, &connection, &subscription, &source, count, &details).await?;
+        appended |= report_failures(config, &connection, &subscription, &source, count, &details).await?;
     }
     if appended {
         notify_once(&connection, SYSTEM_SOURCE).await;
@@ -138,14 +150,14 @@ async fn follow(context: &Context, batch: Vec<FollowUp>) -> Result<(), StoreErro
     drop(connection);
     // Any failure may have disabled its subscription.
     if batch.iter().any(|result| result.outcome != Some(Outcome::Succeeded)) {
-        report_suppressed(context).await?;
+        report_suppressed(pool, config).await?;
     }
     Ok(())
 }
 
 /// Summarises the results for each subscription. Their order matters, because a success resets the failures.
-fn health_by_subscription(batch: &[FollowUp]) -> Vec<(String, Health)> {
-    let mut by_subscription: BTreeMap<&str, Health> = BTreeMap::new();
+fn health_by_subscription(batch: &[HealthUpdate]) -> Vec<(SubscriptionId, Health)> {
+    let mut by_subscription: BTreeMap<&SubscriptionId, Health> = BTreeMap::new();
     for result in batch {
         let Some(outcome) = result.outcome else { continue };
         let health = by_subscription.entry(&result.subscription).or_default();
@@ -155,12 +167,12 @@ fn health_by_subscription(batch: &[FollowUp]) -> Vec<(String, Health)> {
             (health.failures, health.last) = (health.failures + 1, result.last.clone());
         }
     }
-    by_subscription.into_iter().map(|(id, health)| (id.to_owned(), health)).collect()
+    by_subscription.into_iter().map(|(id, health)| (id.clone(), health)).collect()
 }
 
 /// For each subscription, the number of failed deliveries and the details of the last one.
-fn failures(batch: &[FollowUp]) -> BTreeMap<(String, String), (i32, Value)> {
-    let mut all: BTreeMap<(String, String), (i32, Value)> = BTreeMap::new();
+fn failures(batch: &[HealthUpdate]) -> BTreeMap<(SubscriptionId, String), (i32, Value)> {
+    let mut all: BTreeMap<(SubscriptionId, String), (i32, Value)> = BTreeMap::new();
     for result in batch {
         let Some(details) = &result.failed else { continue };
         let entry =
@@ -173,26 +185,26 @@ fn failures(batch: &[FollowUp]) -> BTreeMap<(String, String), (i32, Value)> {
 /// Returns true if it stored an event. Failed deliveries of `hooks.system` are only logged, because a report would
 /// cause the next failure.
 async fn report_failures(
-    context: &Context,
+    config: &LiveConfig,
     connection: &Connection,
-    subscription: &str,
+    subscription: &SubscriptionId,
     source: &str,
     count: i32,
     details: &Value,
 ) -> Result<bool, StoreError> {
-    log::warn!(subscription, source, count, last:% = details; "deliveries failed");
+    log::warn!(subscription = subscription.as_str(), source, count, last:% = details; "deliveries failed");
     if source == SYSTEM_SOURCE {
         return Ok(false);
     }
-    let config = context.config();
+    let config = config.current();
     let public_url = config.public_url.as_deref();
     Ok(store::announce(connection, subscription, DELIVERY_FAILED, Some(details), count, public_url)
         .await?
         .is_some())
 }
 
-async fn report_suppressed(context: &Context) -> Result<(), StoreError> {
-    let connection = context.pool.get().await?;
+async fn report_suppressed(pool: &Pool, config: &LiveConfig) -> Result<(), StoreError> {
+    let connection = pool.get().await?;
     let mut appended = false;
     for Suppressed { subscription, kind, reason } in store::suppressed(&connection).await? {
         let number = store::announce(
@@ -201,12 +213,12 @@ async fn report_suppressed(context: &Context) -> Result<(), StoreError> {
             &kind,
             None,
             0,
-            context.config().public_url.as_deref(),
+            config.current().public_url.as_deref(),
         )
         .await?;
         let is_new = number.is_some();
         if is_new && kind == SUBSCRIPTION_DISABLED {
-            log::warn!(subscription, reason = reason.unwrap_or_default(); "subscription disabled");
+            log::warn!(subscription = subscription.as_str(), reason = reason.unwrap_or_default(); "subscription disabled");
         }
         appended |= is_new;
     }

@@ -1,35 +1,37 @@
 //! Reports on `hooks.system` when trouble has lasted for minutes, and when it has ended. The view `incident_changes` has the
 //! rules. Every worker looks, and the database lets only one of them report.
 
-use crate::context::Context;
+use crate::attempt::config::LiveConfig;
 use crate::store;
 use hooks_core::config::SYSTEM_SOURCE;
-use hooks_core::db::{StoreError, notify_once};
+use hooks_core::db::{Pool, StoreError, notify_once};
 use std::sync::Arc;
 use std::time::Duration;
+use tokio::sync::Notify;
+use tokio_util::sync::CancellationToken;
 
 const INTERVAL: Duration = Duration::from_secs(5);
 
-/// Runs until shutdown.
-pub async fn run(context: Arc<Context>) {
+/// Runs until shutdown. `new_incidents` wakes it before the next interval.
+pub async fn run(pool: Pool, config: LiveConfig, new_incidents: Arc<Notify>, shutdown: CancellationToken) {
     loop {
-        match report_next(&context).await {
+        match report_next(&pool, &config).await {
             Ok(true) => continue,
             Ok(false) => {}
             Err(error) => log::debug!("cannot report incidents, trying again later: {error}"),
         }
         tokio::select! {
-            () = context.new_incidents.notified() => {}
+            () = new_incidents.notified() => {}
             () = tokio::time::sleep(INTERVAL) => {}
-            () = context.shutdown.cancelled() => return,
+            () = shutdown.cancelled() => return,
         }
     }
 }
 
 /// Returns false if there is nothing to report.
-async fn report_next(context: &Context) -> Result<bool, StoreError> {
-    let connection = context.pool.get().await?;
-    let Some(reported) = store::report_incident(&connection, context.config().public_url.as_deref()).await?
+async fn report_next(pool: &Pool, config: &LiveConfig) -> Result<bool, StoreError> {
+    let connection = pool.get().await?;
+    let Some(reported) = store::report_incident(&connection, config.current().public_url.as_deref()).await?
     else {
         return Ok(false);
     };

@@ -1,16 +1,16 @@
 //! The recorder. A single task stores all results that are ready in one transaction, and repeats. Results that arrive
 //! during a commit form the next batch, so no timer is needed. Each attempt is recorded as soon as it ends (L10).
 
-use crate::APPLICATION;
 use crate::attempt::job::{Finished, Report};
-use crate::context::Context;
-use crate::record::health::FollowUp;
+use crate::metrics::Metrics;
+use crate::record::health::HealthUpdate;
 use crate::store::{self, Claimed, Recorded, Row};
-use hooks_api::{FailureReason, Outcome};
+use crate::work::identity::WorkerIdentity;
+use crate::work::list::WorkList;
+use hooks_api::{DeliveryId, FailureReason, Outcome, SubscriptionId};
+use hooks_core::admin::Readiness;
 use hooks_core::backoff::Reconnect;
-use hooks_core::db::{
-    Connection, ConnectionOptions, Failure, ReconnectingConnection, StoreError, failure_kind,
-};
+use hooks_core::db::{Connection, Failure, ReconnectingConnection, StoreError, failure_kind};
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Instant;
@@ -23,37 +23,44 @@ const BATCH: usize = 500;
 /// The readiness condition that results can be recorded. Otherwise the worker soon has no room for claims.
 const RESULTS: &str = "results";
 
-/// Runs until all senders are dropped.
-pub async fn run(
-    context: Arc<Context>,
-    mut reports: mpsc::Receiver<Report>,
-    follow_ups: mpsc::Sender<FollowUp>,
-) {
-    let database = ReconnectingConnection::new(
-        context.target.clone(),
-        ConnectionOptions { generic_plans: true, ..ConnectionOptions::service(APPLICATION) },
-    );
-    let mut recorder = Recorder { context, follow_ups, database, pause: Reconnect::default() };
-    let mut waiting = Vec::new();
-    while reports.recv_many(&mut waiting, BATCH).await > 0 {
-        recorder.write(std::mem::take(&mut waiting)).await;
-    }
-}
-
-struct Recorder {
-    context: Arc<Context>,
-    follow_ups: mpsc::Sender<FollowUp>,
+/// Stores the reports of attempts.
+#[derive(Debug)]
+pub struct Recorder {
+    identity: WorkerIdentity,
     database: ReconnectingConnection,
+    work: Arc<WorkList>,
+    health: mpsc::Sender<HealthUpdate>,
+    metrics: Metrics,
+    readiness: Readiness,
     pause: Reconnect,
 }
 
 impl Recorder {
+    pub fn new(
+        identity: WorkerIdentity,
+        database: ReconnectingConnection,
+        work: Arc<WorkList>,
+        health: mpsc::Sender<HealthUpdate>,
+        metrics: Metrics,
+        readiness: Readiness,
+    ) -> Self {
+        Self { identity, database, work, health, metrics, readiness, pause: Reconnect::default() }
+    }
+
+    /// Runs until all senders are dropped.
+    pub async fn run(mut self, mut reports: mpsc::Receiver<Report>) {
+        let mut waiting = Vec::new();
+        while reports.recv_many(&mut waiting, BATCH).await > 0 {
+            self.write(std::mem::take(&mut waiting)).await;
+        }
+    }
+
     async fn write(&mut self, reports: Vec<Report>) {
         let (mut finished, mut unsent, mut expired) = (Vec::new(), Vec::new(), Vec::new());
         let (mut cancelled, mut erased) = (Vec::new(), Vec::new());
         let mut slots = Vec::with_capacity(reports.len());
-        let subscriptions: HashSet<&str> = reports.iter().map(Report::subscription).collect();
-        let subscriptions: Vec<String> = subscriptions.into_iter().map(str::to_owned).collect();
+        let subscriptions: HashSet<&SubscriptionId> = reports.iter().map(Report::subscription).collect();
+        let subscriptions: Vec<SubscriptionId> = subscriptions.into_iter().cloned().collect();
         for report in reports {
             match report {
                 Report::Finished(attempt) => finished.push(*attempt),
@@ -75,7 +82,7 @@ impl Recorder {
                 }
             }
         }
-        let follow_ups = match finished.is_empty() {
+        let updates = match finished.is_empty() {
             true => Vec::new(),
             false => self.write_finished(&mut finished).await,
         };
@@ -91,22 +98,22 @@ impl Recorder {
         if !erased.is_empty() {
             self.cancel_erased(&erased).await;
         }
-        for follow_up in follow_ups {
-            let _ = self.follow_ups.send(follow_up).await;
+        for update in updates {
+            let _ = self.health.send(update).await;
         }
         drop((finished, slots));
-        self.context.readiness.hold(RESULTS);
-        unsent.iter().for_each(|claim| self.context.agenda.add(&claim.subscription));
-        self.context.agenda.finished(subscriptions);
+        self.readiness.hold(RESULTS);
+        unsent.iter().for_each(|claim| self.work.add(&claim.subscription));
+        self.work.finished(subscriptions);
     }
 
-    /// Records attempts and returns their follow-ups.
-    async fn write_finished(&mut self, finished: &mut [Finished]) -> Vec<FollowUp> {
+    /// Records attempts and returns what they say about the health of receivers.
+    async fn write_finished(&mut self, finished: &mut [Finished]) -> Vec<HealthUpdate> {
         let rows: Vec<Row> = finished.iter().map(|attempt| attempt.row.clone()).collect();
         let ends: Vec<Instant> = finished.iter().map(|attempt| attempt.ended).collect();
         let began = Instant::now();
         let recorded = self.record(rows, &ends).await;
-        self.context.metrics.record_seconds.observe(began.elapsed().as_secs_f64());
+        self.metrics.record_seconds.observe(began.elapsed().as_secs_f64());
         let mut by_token: HashMap<Uuid, Recorded> = recorded.into_iter().map(|r| (r.token, r)).collect();
         let noted = finished.iter_mut().filter_map(|attempt| {
             let recorded = by_token.remove(&attempt.claim.token);
@@ -140,7 +147,7 @@ impl Recorder {
     /// Returns None if a value cannot be stored. Retries after all other errors. This is safe after an interrupted
     /// commit, because the statement finds results that it has recorded before.
     async fn try_record(&mut self, rows: &mut [Row], ends: &[Instant]) -> Option<Vec<Recorded>> {
-        let (protocol, worker) = (self.context.dependencies.protocol, self.context.worker.clone());
+        let (protocol, worker) = (self.identity.protocol, self.identity.name.clone());
         let mut recorded = Vec::new();
         loop {
             for (row, end) in rows.iter_mut().zip(ends) {
@@ -166,7 +173,7 @@ impl Recorder {
             let connection = self.connection().await;
             match store::give_back(&connection, &ids, &tokens).await {
                 Ok(given) => {
-                    self.context.metrics.given_back.inc_by(given as u64);
+                    self.metrics.given_back.inc_by(given as u64);
                     return;
                 }
                 Err(error) => self.failed("cannot return unsent claims", error).await,
@@ -180,7 +187,7 @@ impl Recorder {
             let connection = self.connection().await;
             match store::cancel(&connection, &ids, &tokens).await {
                 Ok(cancelled) => {
-                    self.context.metrics.script_cancellations.inc_by(cancelled as u64);
+                    self.metrics.script_cancellations.inc_by(cancelled as u64);
                     return;
                 }
                 Err(error) => self.failed("cannot mark deliveries as cancelled", error).await,
@@ -208,14 +215,14 @@ impl Recorder {
             }
         };
         for claim in claims.iter().filter(|claim| held.contains(&claim.id)) {
-            let _ = self.follow_ups.send(FollowUp::unsent_failure(claim, FailureReason::Expired)).await;
+            let _ = self.health.send(HealthUpdate::unsent_failure(claim, FailureReason::Expired)).await;
         }
     }
 
-    /// Counts and logs a result. Late attempts have no follow-up and leave their round: they may end long after the receiver responded, so
+    /// Counts and logs a result. Late attempts cause no health update and leave their round: they may end long after the receiver responded, so
     /// they say nothing about its current health.
-    fn note(&self, finished: &mut Finished, recorded: Option<Recorded>) -> Option<FollowUp> {
-        let metrics = &self.context.metrics;
+    fn note(&self, finished: &mut Finished, recorded: Option<Recorded>) -> Option<HealthUpdate> {
+        let metrics = &self.metrics;
         metrics.attempt(finished.row.outcome);
         if !matches!(finished.row.outcome, Outcome::Blocked | Outcome::Unsendable) {
             metrics.attempt_seconds.observe(finished.row.duration.as_secs_f64());
@@ -244,7 +251,7 @@ impl Recorder {
                 let failed = finished.row.verdict.is_failure();
                 log::debug!(delivery, attempt = recorded.number, outcome = finished.row.outcome.as_str(), failed; "recorded");
                 finished.sample.take().into_iter().for_each(|(ticket, sample)| ticket.finish(sample));
-                FollowUp::new(finished)
+                HealthUpdate::new(finished)
             }
         }
     }
@@ -263,7 +270,7 @@ impl Recorder {
         let error = error.into();
         log::warn!("{what}, trying again: {error}");
         if error.failure() != Failure::Contended {
-            self.context.readiness.fail(RESULTS, format!("{what}: {error}"));
+            self.readiness.fail(RESULTS, format!("{what}: {error}"));
         }
         if matches!(error.failure(), Failure::Lost | Failure::ReadOnly | Failure::Cancelled | Failure::Other)
         {
@@ -273,6 +280,6 @@ impl Recorder {
     }
 }
 
-fn keys(claims: &[Claimed]) -> (Vec<String>, Vec<Uuid>) {
+fn keys(claims: &[Claimed]) -> (Vec<DeliveryId>, Vec<Uuid>) {
     claims.iter().map(|claim| (claim.id.clone(), claim.token)).unzip()
 }

@@ -1,12 +1,18 @@
 //! Claims deliveries and returns claims.
 
-use super::*;
-use crate::limits::window::{Baseline, Window};
+use super::claimed::Claimed;
+use super::events::Fetched;
+use super::{
+    CANCEL, CANCEL_ERASED, CLAIM_DUE, CONFIRM, DEFINITIONS, DISABLE, Error, FAIL_UNSENT, FAN_OUT, FETCH_NEW,
+    GIVE_BACK, GIVE_BACK_UNKNOWN, LOCK_CURSORS, PICK, RECLAIM, WITH_WORK, failing,
+};
+use crate::work::window::{Baseline, Window};
 use futures_util::future::join_all;
 use hooks_api::push::settings::StoredSettings;
-use hooks_api::{FailureReason, WindowReason};
+use hooks_api::{DeliveryId, FailureReason, SubscriptionId, WindowReason};
 use hooks_core::day::Day;
-use hooks_core::db::{FromRow, Transaction, transaction};
+use hooks_core::db::{Connection, FromRow, Transaction, transaction};
+use hooks_core::ids;
 use std::collections::{BTreeMap, HashSet};
 use std::time::{Duration, Instant};
 use time::OffsetDateTime;
@@ -19,7 +25,7 @@ use uuid::Uuid;
 pub struct Pick<'a> {
     pub protocol: i32,
     pub sources: &'a [String],
-    pub subscriptions: &'a [String],
+    pub subscriptions: &'a [SubscriptionId],
     pub paused_sources: &'a [String],
     pub limit: i64,
     pub only_proven: bool,
@@ -27,8 +33,8 @@ pub struct Pick<'a> {
 
 /// A row of `subscription_definitions`.
 #[derive(Debug, Clone, FromRow)]
-pub struct StoredDefinition {
-    pub id: String,
+pub struct StoredSubscription {
+    pub id: SubscriptionId,
     pub version: String,
     pub source: String,
     #[from_row(rename = "settings")]
@@ -49,8 +55,8 @@ pub struct StoredDefinition {
 /// A subscription whose cursor row is locked. `pick.sql` explains the columns.
 #[derive(Debug, Clone, FromRow)]
 pub struct Picked {
-    pub id: String,
-    /// Of its definition.
+    pub id: SubscriptionId,
+    /// Changes with its settings, its secrets and its source.
     pub version: String,
     pub max_in_flight: i32,
     pub ordered: bool,
@@ -134,8 +140,8 @@ impl Quota {
 pub struct Take<'a> {
     pub lease: &'a Lease,
     pub quotas: &'a [Quota],
-    /// The subscriptions whose definition the worker needs.
-    pub definitions: &'a [&'a str],
+    /// The subscriptions whose settings the worker does not have, or has in an older version.
+    pub to_load: &'a [&'a SubscriptionId],
     /// Larger bodies are not loaded. In bytes.
     pub inline: usize,
 }
@@ -144,43 +150,18 @@ pub struct Take<'a> {
 #[derive(Debug, Default)]
 pub struct Taken {
     pub claims: Vec<Claimed>,
-    pub definitions: Vec<StoredDefinition>,
+    pub loaded: Vec<StoredSubscription>,
     /// The events of new deliveries, with rare exceptions. Not those of deliveries that existed before.
     pub events: Vec<Fetched>,
     /// The subscriptions that were active after the commit (L8).
-    pub active: HashSet<String>,
-}
-
-/// A delivery that this worker holds until its lease ends.
-#[derive(Debug, Clone, PartialEq, FromRow)]
-pub struct Claimed {
-    pub id: String,
-    #[from_row(rename = "subscription_id")]
-    pub subscription: String,
-    pub source: String,
-    pub sequence: i64,
-    pub received_at: OffsetDateTime,
-    pub attempts: i32,
-    /// How much of the retry schedule the current cycle has used up, including turns without a request.
-    pub spent: i32,
-    #[from_row(rename = "claim_token")]
-    pub token: Uuid,
-    pub replayed: bool,
-    /// The open requests of its subscription after this claim, in all workers.
-    pub in_flight: i32,
-    /// The number of consecutive lost claims before this one.
-    pub lost_claims: i32,
-}
-
-impl Claimed {
-    /// Whether this claim was made alone (L11).
-    pub fn is_alone(&self) -> bool {
-        self.lost_claims > 1
-    }
+    pub active: HashSet<SubscriptionId>,
 }
 
 /// The subscriptions that have something to send.
-pub async fn with_work(connection: &Connection, paused_sources: &[String]) -> Result<Vec<String>, Error> {
+pub async fn with_work(
+    connection: &Connection,
+    paused_sources: &[String],
+) -> Result<Vec<SubscriptionId>, Error> {
     Ok(connection
         .rows(WITH_WORK, &[&paused_sources])
         .await?
@@ -190,7 +171,10 @@ pub async fn with_work(connection: &Connection, paused_sources: &[String]) -> Re
 }
 
 /// Selects subscriptions with work and locks their cursor rows. Also returns those that it has left out.
-pub async fn pick(connection: &Connection, pick: &Pick<'_>) -> Result<(Vec<Picked>, Vec<String>), Error> {
+pub async fn pick(
+    connection: &Connection,
+    pick: &Pick<'_>,
+) -> Result<(Vec<Picked>, Vec<SubscriptionId>), Error> {
     let Pick { protocol, sources, subscriptions, paused_sources, limit, only_proven } = pick;
     let rows = connection
         .rows(PICK, &[protocol, sources, subscriptions, paused_sources, limit, only_proven])
@@ -231,7 +215,7 @@ pub async fn take(
 ) -> Result<Taken, Error> {
     let (Lease { protocol, worker, length }, with_capacity) =
         (take.lease, || take.quotas.iter().filter(|quota| quota.limit > 0));
-    let (mut claims, mut definitions, mut events) = (Vec::new(), Vec::new(), Vec::new());
+    let (mut claims, mut loaded, mut events) = (Vec::new(), Vec::new(), Vec::new());
     let due: Vec<&Quota> = with_capacity().filter(|quota| quota.picked.has_due).collect();
     if !due.is_empty() {
         let (ids, limit, windows) = columns(&due, |quota| quota.limit);
@@ -275,28 +259,31 @@ pub async fn take(
             end
         ));
     }
-    if !take.definitions.is_empty() {
-        definitions.push(query!(connection.statement(DEFINITIONS).await?, take.definitions));
+    if !take.to_load.is_empty() {
+        loaded.push(query!(connection.statement(DEFINITIONS).await?, take.to_load));
     }
     connection.statement(CONFIRM).await?;
-    let picked: Vec<&str> = take.quotas.iter().map(|quota| quota.picked.id.as_str()).collect();
+    let picked: Vec<&SubscriptionId> = take.quotas.iter().map(|quota| &quota.picked.id).collect();
     // `biased` polls the futures in this order, which is also the order in which their messages are sent.
-    let (claims, committed, definitions, events, active) = tokio::join!(
+    let (claims, committed, loaded, events, active) = tokio::join!(
         biased;
         pipeline(connection, &claims),
         transaction.commit(),
-        pipeline(connection, &definitions),
+        pipeline(connection, &loaded),
         pipeline(connection, &events),
         confirm(connection, &picked),
     );
     let claims = claims?;
     committed?;
-    Ok(Taken { claims, definitions: definitions?, events: events?, active: active? })
+    Ok(Taken { claims, loaded: loaded?, events: events?, active: active? })
 }
 
 /// The ids, the maximum numbers of deliveries, and the windows.
-fn columns<'q>(quotas: &[&'q Quota], limit: fn(&Quota) -> usize) -> (Vec<&'q str>, Vec<i32>, Vec<i32>) {
-    quotas.iter().map(|quota| (quota.picked.id.as_str(), limit(quota) as i32, quota.window as i32)).collect()
+fn columns<'q>(
+    quotas: &[&'q Quota],
+    limit: fn(&Quota) -> usize,
+) -> (Vec<&'q SubscriptionId>, Vec<i32>, Vec<i32>) {
+    quotas.iter().map(|quota| (&quota.picked.id, limit(quota) as i32, quota.window as i32)).collect()
 }
 
 /// Groups subscriptions with new events by the day of their next event. If there is no such day, the head of the log
@@ -321,9 +308,9 @@ fn new_tokens(all: &mut Vec<Uuid>, count: usize) -> Vec<Uuid> {
     minted
 }
 
-fn new_ids(count: usize) -> Vec<String> {
+fn new_ids(count: usize) -> Vec<DeliveryId> {
     let now = OffsetDateTime::now_utc();
-    let mut ids: Vec<String> = (0..count).map(|_| ids::delivery_id(now)).collect();
+    let mut ids: Vec<DeliveryId> = (0..count).map(|_| ids::delivery_id(now).into()).collect();
     // An index grows most cheaply at its end.
     ids.sort_unstable();
     ids
@@ -341,7 +328,7 @@ pub enum Reclaimed {
 pub async fn reclaim(
     connection: &Connection,
     lease: &Lease,
-    subscriptions: &[&str],
+    subscriptions: &[&SubscriptionId],
     ceiling: i32,
     tokens: &mut Vec<Uuid>,
 ) -> Result<Option<Reclaimed>, Error> {
@@ -356,30 +343,37 @@ pub async fn reclaim(
 }
 
 /// Returns the subscriptions whose claims may be sent now.
-pub async fn confirm(connection: &Connection, subscriptions: &[&str]) -> Result<HashSet<String>, Error> {
+pub async fn confirm(
+    connection: &Connection,
+    subscriptions: &[&SubscriptionId],
+) -> Result<HashSet<SubscriptionId>, Error> {
     let rows = connection.rows(CONFIRM, &[&subscriptions]).await?;
     Ok(rows.iter().map(|row| row.get("subscription_id")).collect())
 }
 
 /// Returns unsent claims. The result is how many were still valid.
-pub async fn give_back(connection: &Connection, ids: &[String], tokens: &[Uuid]) -> Result<usize, Error> {
+pub async fn give_back(connection: &Connection, ids: &[DeliveryId], tokens: &[Uuid]) -> Result<usize, Error> {
     Ok(connection.rows(GIVE_BACK, &[&ids, &tokens]).await?.len())
 }
 
 /// Cancels deliveries at their script's request. The result is how many claims were still valid.
-pub async fn cancel(connection: &Connection, ids: &[String], tokens: &[Uuid]) -> Result<usize, Error> {
+pub async fn cancel(connection: &Connection, ids: &[DeliveryId], tokens: &[Uuid]) -> Result<usize, Error> {
     Ok(connection.rows(CANCEL, &[&ids, &tokens]).await?.len())
 }
 
 /// Cancels deliveries whose events were erased.
-pub async fn cancel_erased(connection: &Connection, ids: &[String], tokens: &[Uuid]) -> Result<(), Error> {
+pub async fn cancel_erased(
+    connection: &Connection,
+    ids: &[DeliveryId],
+    tokens: &[Uuid],
+) -> Result<(), Error> {
     connection.run(CANCEL_ERASED, &[&ids, &tokens]).await.map(drop)
 }
 
 /// Returns the claims of an interrupted commit. Waits until it has either succeeded or failed.
 pub async fn give_back_unknown(
     connection: &Connection,
-    subscriptions: &[String],
+    subscriptions: &[SubscriptionId],
     tokens: &[Uuid],
 ) -> Result<usize, Error> {
     transaction(connection, async {
@@ -394,10 +388,10 @@ pub async fn fail_unsent(
     connection: &Connection,
     claims: &[Claimed],
     failure: FailureReason,
-) -> Result<Vec<String>, Error> {
-    let (ids, tokens): (Vec<&str>, Vec<Uuid>) =
-        claims.iter().map(|claim| (claim.id.as_str(), claim.token)).unzip();
-    let subscriptions: Vec<&str> = claims.iter().map(|claim| claim.subscription.as_str()).collect();
+) -> Result<Vec<DeliveryId>, Error> {
+    let (ids, tokens): (Vec<&DeliveryId>, Vec<Uuid>) =
+        claims.iter().map(|claim| (&claim.id, claim.token)).unzip();
+    let subscriptions: Vec<&SubscriptionId> = claims.iter().map(|claim| &claim.subscription).collect();
     let failures = vec![failure; ids.len()];
     let rows = failing(connection, &subscriptions, connection.rows(FAIL_UNSENT, &[&ids, &tokens, &failures]))
         .await?;
@@ -407,10 +401,10 @@ pub async fn fail_unsent(
 /// Disables a subscription with a column that this build cannot use, so that operators see it.
 pub async fn disable_unusable(
     connection: &Connection,
-    subscription: &str,
+    subscription: &SubscriptionId,
     column: &str,
 ) -> Result<(), Error> {
-    log::error!(subscription; "disabling the subscription, because its setting `{column}` cannot be read");
+    log::error!(subscription = subscription.as_str(); "disabling the subscription, because its setting `{column}` cannot be read");
     let reason = format!("its setting `{column}` cannot be read: set it again");
     connection.run(DISABLE, &[&subscription, &reason]).await.map(drop)
 }

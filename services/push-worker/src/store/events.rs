@@ -1,9 +1,10 @@
 //! Loads the events of deliveries.
 
-use super::*;
+use super::claimed::Claimed;
+use super::{Error, FETCH_BODY, FETCH_EVENTS, IS_ERASED};
 use bytes::Bytes;
 use hooks_core::day::Day;
-use hooks_core::db::FromRow;
+use hooks_core::db::{Connection, FromRow};
 use hooks_core::event::Event;
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,9 +1,12 @@
 //! Finds new events for subscriptions with a filter, and moves their cursors.
 
-use super::*;
+use super::{Error, FILTERED, FILTERS, HAS_FILTERS, NEXT_DAY, NEXT_EVENTS, PASS_EVENTS};
 use bytes::Bytes;
+use hooks_api::{DeliveryId, SubscriptionId};
 use hooks_core::day::Day;
+use hooks_core::db::{Connection, FromRow};
 use hooks_core::event::decode_headers;
+use hooks_core::ids;
 use hooks_filter::{Document, Event, Index};
 use time::OffsetDateTime;
 use uuid::Uuid;
@@ -12,7 +15,7 @@ use uuid::Uuid;
 #[derive(Debug, Clone, FromRow)]
 pub struct Waiting {
     #[from_row(rename = "subscription_id")]
-    pub id: String,
+    pub id: SubscriptionId,
     pub source: String,
     pub cursor: i64,
     /// Identifies the filter. Different after every change.
@@ -30,7 +33,7 @@ pub async fn filtered(
     connection: &Connection,
     protocol: i32,
     paused_sources: &[String],
-    full: &[&str],
+    full: &[&SubscriptionId],
 ) -> Result<Vec<Waiting>, Error> {
     connection.list(FILTERED, &[&protocol, &paused_sources, &full]).await
 }
@@ -44,11 +47,14 @@ pub async fn has_filters(connection: &Connection) -> Result<bool, Error> {
 #[derive(Debug, FromRow)]
 pub struct StoredFilter {
     pub filter_id: Uuid,
-    pub subscription_id: String,
+    pub subscription_id: SubscriptionId,
     pub filter: Option<String>,
 }
 
-pub async fn filters(connection: &Connection, subscriptions: &[&str]) -> Result<Vec<StoredFilter>, Error> {
+pub async fn filters(
+    connection: &Connection,
+    subscriptions: &[&SubscriptionId],
+) -> Result<Vec<StoredFilter>, Error> {
     connection.list(FILTERS, &[&subscriptions]).await
 }
 
@@ -138,7 +144,7 @@ impl Candidate {
 /// The events that a subscription has passed.
 #[derive(Debug)]
 pub struct Passing<'a> {
-    pub subscription: &'a str,
+    pub subscription: &'a SubscriptionId,
     pub filter_id: Uuid,
     /// Its cursor when the worker began.
     pub began: i64,
@@ -152,7 +158,7 @@ pub struct Passing<'a> {
 #[derive(Debug, FromRow)]
 pub struct Passed {
     #[from_row(rename = "subscription_id")]
-    pub id: String,
+    pub id: SubscriptionId,
     pub name: String,
     pub cursor: i64,
     /// Whether some matching events did not fit.
@@ -179,7 +185,7 @@ pub async fn pass_events(
                 &all.iter().map(|passing| passing.began).collect::<Vec<_>>(),
                 &all.iter().map(|passing| passing.reached).collect::<Vec<_>>(),
                 &all.iter().map(|passing| passing.is_newest).collect::<Vec<_>>(),
-                &matching().map(|_| ids::delivery_id(now)).collect::<Vec<_>>(),
+                &matching().map(|_| DeliveryId::from(ids::delivery_id(now))).collect::<Vec<_>>(),
                 &matching().map(|(subscription, _)| subscription).collect::<Vec<_>>(),
                 &matching().map(|(_, event)| event.0).collect::<Vec<_>>(),
                 &matching().map(|(_, event)| event.1).collect::<Vec<_>>(),

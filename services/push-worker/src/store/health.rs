@@ -1,7 +1,10 @@
 //! The health and the windows of receivers, and the incidents that follow from it.
 
-use super::*;
-use crate::limits::window::Change;
+use super::{DISABLE, Error, FAILING, LOCK_CURSORS, REPORT_INCIDENT, SAVE_WINDOWS, UPDATE_HEALTH};
+use crate::work::window::WindowChange;
+use hooks_api::SubscriptionId;
+use hooks_core::db::{Connection, transaction};
+use hooks_core::ids;
 use std::collections::HashSet;
 use std::time::{Duration, Instant};
 use tokio_postgres::types::ToSql;
@@ -27,9 +30,9 @@ pub struct LastFailure {
 pub async fn update_health(
     connection: &Connection,
     disable_after: Duration,
-    health: &[(String, Health)],
-) -> Result<Vec<String>, Error> {
-    let ids: Vec<&str> = health.iter().map(|(id, _)| id.as_str()).collect();
+    health: &[(SubscriptionId, Health)],
+) -> Result<Vec<SubscriptionId>, Error> {
+    let ids: Vec<&SubscriptionId> = health.iter().map(|(id, _)| id).collect();
     let succeeded: Vec<bool> = health.iter().map(|(_, health)| health.succeeded).collect();
     let failures: Vec<i32> = health.iter().map(|(_, health)| health.failures).collect();
     let statuses: Vec<Option<i32>> =
@@ -41,7 +44,7 @@ pub async fn update_health(
             [&ids, &succeeded, &failures, &statuses, &errors, &disable_after.as_secs_f64()];
         let mut recovered = Vec::new();
         for row in connection.rows(UPDATE_HEALTH, &params).await? {
-            let id: String = row.get("subscription_id");
+            let id: SubscriptionId = row.get("subscription_id");
             if row.get("recovered") {
                 recovered.push(id);
             } else {
@@ -54,9 +57,12 @@ pub async fn update_health(
 }
 
 /// Writes windows. Returns the subscriptions whose version still matched.
-pub async fn save_windows(connection: &Connection, changes: &[Change]) -> Result<HashSet<String>, Error> {
-    fn column<'c, T>(changes: &'c [Change], of: impl Fn(&'c Change) -> T) -> Vec<T> {
-        changes.iter().map(of).collect()
+pub async fn save_windows(
+    connection: &Connection,
+    changes: &[&WindowChange],
+) -> Result<HashSet<SubscriptionId>, Error> {
+    fn column<'c, T>(changes: &[&'c WindowChange], of: impl Fn(&'c WindowChange) -> T) -> Vec<T> {
+        changes.iter().copied().map(of).collect()
     }
     let left = |until: Instant| until.saturating_duration_since(Instant::now()).as_secs_f64();
     let params: [&(dyn ToSql + Sync); 10] = [

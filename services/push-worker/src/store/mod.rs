@@ -1,5 +1,6 @@
 //! The statements of the worker. Each `.sql` file describes its preconditions and locks.
 
+mod claimed;
 mod claims;
 mod events;
 mod filters;
@@ -7,7 +8,8 @@ mod health;
 mod results;
 mod test_requests;
 
-pub use claims::{Claimed, Lease, Pick, Picked, Quota, Reclaimed, StoredDefinition, Take, Taken};
+pub use claimed::Claimed;
+pub use claims::{Lease, Pick, Picked, Quota, Reclaimed, StoredSubscription, Take, Taken};
 pub use claims::{
     cancel, cancel_erased, confirm, disable_unusable, fail_unsent, give_back, give_back_unknown, pick,
     reclaim, take, with_work,
@@ -19,8 +21,9 @@ pub use filters::{
 };
 pub use health::{Health, LastFailure, failing_longest, report_incident, save_windows, update_health};
 pub use results::{Recorded, Row, record};
-pub use test_requests::{Test, finish_test, postpone_test, start_tests};
+pub use test_requests::{FinishedTest, Test, finish_test, postpone_test, start_tests};
 
+use hooks_api::SubscriptionId;
 use hooks_core::db::{Connection, DaySql, FromRow, transaction};
 use hooks_core::ids;
 
@@ -113,7 +116,7 @@ hooks_core::statements! {
 /// their cursor rows are locked first, as everybody does.
 async fn failing<T>(
     connection: &Connection,
-    subscriptions: &[&str],
+    subscriptions: &[&SubscriptionId],
     statement: impl Future<Output = Result<T, Error>>,
 ) -> Result<T, Error> {
     if subscriptions.is_empty() {
@@ -148,7 +151,7 @@ pub async fn depth(connection: &Connection) -> Result<Depth, Error> {
 /// report was only counted.
 pub async fn announce(
     connection: &Connection,
-    subscription: &str,
+    subscription: &SubscriptionId,
     kind: &str,
     details: Option<&serde_json::Value>,
     happened: i32,
@@ -164,7 +167,7 @@ pub async fn announce(
 /// A report that was counted but not stored yet.
 #[derive(Debug, FromRow)]
 pub struct Suppressed {
-    pub subscription: String,
+    pub subscription: SubscriptionId,
     pub kind: String,
     pub reason: Option<String>,
 }

@@ -1,9 +1,11 @@
-//! Records the results of attempts and the health of receivers.
+//! Records the results of attempts.
 
-use super::*;
-use crate::attempt::outcome::Verdict;
-use hooks_api::{DeliveryState, DueReason, ErrorKind, FailureReason, Outcome, SignatureRenewal};
-use hooks_core::db::FromRow;
+use super::{Error, LOCK_DELIVERIES, RECORD_LATE, RECORD_OWNED, failing};
+use crate::work::verdict::Verdict;
+use hooks_api::{
+    DeliveryId, DeliveryState, DueReason, ErrorKind, FailureReason, Outcome, SignatureRenewal, SubscriptionId,
+};
+use hooks_core::db::{Connection, FromRow};
 use std::collections::HashSet;
 use std::time::Duration;
 use tokio_postgres::types::ToSql;
@@ -12,8 +14,8 @@ use uuid::Uuid;
 /// An attempt to record, or the reason why there was none.
 #[derive(Debug, Clone)]
 pub struct Row {
-    pub delivery: String,
-    pub subscription: String,
+    pub delivery: DeliveryId,
+    pub subscription: SubscriptionId,
     pub token: Uuid,
     /// Whether it counts as an attempt.
     pub sent: bool,
@@ -35,7 +37,7 @@ pub struct Row {
 #[derive(Debug, Clone, PartialEq, Eq, FromRow)]
 pub struct Recorded {
     #[from_row(rename = "id")]
-    pub delivery: String,
+    pub delivery: DeliveryId,
     pub token: Uuid,
     /// The number of the attempt, or 0 if there was none.
     pub number: i32,
@@ -58,7 +60,7 @@ pub async fn record(
 ) -> Result<(), Error> {
     let rows = without(batch, done);
     let failed = rows.iter().filter(|row| row.verdict.is_failure());
-    let failed: Vec<&str> = failed.map(|row| row.subscription.as_str()).collect();
+    let failed: Vec<&SubscriptionId> = failed.map(|row| &row.subscription).collect();
     let columns = Columns::new(&rows);
     let owned =
         failing(connection, &failed, connection.list(RECORD_OWNED, &columns.params(&protocol, &worker)))
@@ -107,7 +109,7 @@ async fn record_others(
 
 /// The parameters of the statement: one array for each column.
 struct Columns<'a> {
-    ids: Vec<&'a str>,
+    ids: Vec<&'a DeliveryId>,
     tokens: Vec<Uuid>,
     ages: Vec<f64>,
     durations: Vec<i32>,
@@ -130,7 +132,7 @@ impl<'a> Columns<'a> {
         let millis = |span: Duration| span.as_secs_f64() * 1000.0;
         let verdicts = || batch.iter().map(|row| parts(&row.verdict));
         Self {
-            ids: batch.iter().map(|row| row.delivery.as_str()).collect(),
+            ids: batch.iter().map(|row| &row.delivery).collect(),
             tokens: batch.iter().map(|row| row.token).collect(),
             ages: batch.iter().map(|row| millis(row.age)).collect(),
             durations: batch

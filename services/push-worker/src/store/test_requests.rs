@@ -1,7 +1,9 @@
 //! The tests that operators request.
 
-use super::*;
-use crate::attempt::deliver::Ended;
+use super::claims::StoredSubscription;
+use super::{Error, FINISH_TEST, POSTPONE_TEST, START_TESTS};
+use hooks_api::{ErrorKind, Outcome};
+use hooks_core::db::{Connection, FromRow};
 use std::time::Duration;
 use time::OffsetDateTime;
 
@@ -12,7 +14,20 @@ pub struct Test {
     pub id: String,
     pub requested_at: OffsetDateTime,
     #[from_row(flatten)]
-    pub definition: StoredDefinition,
+    pub subscription: StoredSubscription,
+}
+
+/// What the operator sees of a test.
+#[derive(Debug)]
+pub struct FinishedTest {
+    pub outcome: Outcome,
+    pub status: Option<u16>,
+    pub error: Option<String>,
+    pub error_kind: Option<ErrorKind>,
+    pub duration: Duration,
+    /// The beginning of the body.
+    pub response: Vec<u8>,
+    pub has_provider_signature: bool,
 }
 
 pub async fn start_tests(connection: &Connection, limit: usize) -> Result<Vec<Test>, Error> {
@@ -24,29 +39,16 @@ pub async fn postpone_test(connection: &Connection, id: &str) -> Result<(), Erro
     connection.run(POSTPONE_TEST, &[&id]).await.map(drop)
 }
 
-pub async fn finish_test(
-    connection: &Connection,
-    id: &str,
-    ended: &Ended,
-    duration: Duration,
-    has_provider_signature: bool,
-) -> Result<(), Error> {
-    let (outcome, status) = (ended.outcome, ended.status.map(i32::from));
+pub async fn finish_test(connection: &Connection, id: &str, result: &FinishedTest) -> Result<(), Error> {
+    let FinishedTest { outcome, status, error, error_kind, duration, response, has_provider_signature } =
+        result;
+    let status = status.map(i32::from);
     let millis = i32::try_from(duration.as_millis()).unwrap_or(i32::MAX);
-    let response = Some(&ended.response).filter(|response| !response.is_empty());
+    let response = Some(response).filter(|response| !response.is_empty());
     connection
         .run(
             FINISH_TEST,
-            &[
-                &id,
-                &outcome,
-                &status,
-                &ended.error,
-                &millis,
-                &response,
-                &has_provider_signature,
-                &ended.error_kind,
-            ],
+            &[&id, outcome, &status, error, &millis, &response, has_provider_signature, error_kind],
         )
         .await
         .map(drop)

@@ -1,3 +1,6 @@
 //! The types that several steps share, and the list of subscriptions that have work.
 
+pub mod identity;
 pub mod list;
+pub mod verdict;
+pub mod window;

@@ -2,6 +2,7 @@
 
 use crate::rig::*;
 use hooks_api::push::settings::NewSubscription;
+use hooks_api::{DeliveryId, SubscriptionId};
 use hooks_core::config::{Service, parse};
 use hooks_core::db::PROTOCOL_VERSION;
 use hooks_push_worker::store::STATEMENTS;
@@ -56,7 +57,7 @@ async fn cl2_claims_do_not_wait_for_locks() {
 #[tokio::test]
 async fn cl3_concurrent_claims_do_not_overlap() {
     let rig = Rig::new().await;
-    let due: BTreeSet<String> = rig.due(24).await.into_iter().map(|c| c.id).collect();
+    let due: BTreeSet<DeliveryId> = rig.due(24).await.into_iter().map(|c| c.id).collect();
     let claims = claim_concurrently(&rig, 6, 24).await.concat();
     assert_eq!(claims.len(), 24);
     assert_eq!(claims.iter().cloned().collect::<BTreeSet<_>>(), due);
@@ -77,7 +78,7 @@ async fn cl4_concurrent_claims_get_as_many_as_they_request() {
 }
 
 /// Claims on several connections at the same time. Returns the ids that each of them gets.
-async fn claim_concurrently(rig: &Rig, claimers: usize, limit: usize) -> Vec<Vec<String>> {
+async fn claim_concurrently(rig: &Rig, claimers: usize, limit: usize) -> Vec<Vec<DeliveryId>> {
     let mut sessions = Vec::new();
     for _ in 0..claimers {
         sessions.push(rig.connection().await);
@@ -144,7 +145,7 @@ async fn cl8_only_one_worker_takes_over_a_lost_claim() {
 async fn cl10_lost_claims_are_taken_over_together_once_and_then_one_at_a_time() {
     let rig = Rig::new().await;
     let connection = rig.connection().await;
-    let all: BTreeSet<String> = rig.due(30).await.into_iter().map(|claim| claim.id).collect();
+    let all: BTreeSet<DeliveryId> = rig.due(30).await.into_iter().map(|claim| claim.id).collect();
     assert_eq!(claim_up_to(&connection, 30).await.len(), 30);
     rig.advance(61.0).await;
     let first = claim_up_to(&connection, 30).await;
@@ -253,9 +254,9 @@ async fn unproven_subscriptions_get_one_delivery_and_a_share_of_the_rest() {
     // The budget of 18 is six for each subscription.
     for (more, expected) in [(0, [0, 1, 6]), (1, [0, 1, 6]), (4, [2, 3, 6]), (usize::MAX, [6, 6, 6])] {
         let mut request = claim_request(18);
-        (request.capacity.held, request.capacity.more_for_unproven) = ([(held.to_string(), 1)].into(), more);
+        (request.capacity.held, request.capacity.more_for_unproven) = ([(held.clone(), 1)].into(), more);
         let batch = claim(&connection, &request).await.expect("a claim");
-        let of = |id: &str| batch.claims.iter().filter(|claim| claim.subscription == id).count();
+        let of = |id: &SubscriptionId| batch.claims.iter().filter(|claim| claim.subscription == *id).count();
         assert_eq!([of(&held), of(&other), of(&proven)], expected, "{more}");
         give_back(&connection, &batch.claims).await;
     }

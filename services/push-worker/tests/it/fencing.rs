@@ -6,8 +6,8 @@ use hooks_api::DueReason;
 use hooks_api::push::RetrySchedule;
 use hooks_core::db::{Connection, PROTOCOL_VERSION};
 use hooks_inspector::push::deliveries;
-use hooks_push_worker::attempt::outcome::Verdict;
 use hooks_push_worker::store::{self, Claimed, Row};
+use hooks_push_worker::work::verdict::Verdict;
 use std::time::Duration;
 use uuid::Uuid;
 

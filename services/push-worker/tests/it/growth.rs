@@ -2,6 +2,7 @@
 //! does not slow down others.
 
 use crate::rig::*;
+use hooks_api::SubscriptionId;
 use hooks_core::db::{ConnectionOptions, Sql, Target, connect};
 use hooks_push_worker::claim::batch::ClaimRequest;
 use hooks_push_worker::store::{self, Pick, STATEMENTS};
@@ -100,14 +101,14 @@ async fn backlog_of_one_subscription_does_not_slow_down_others() {
     rig.db.execute("analyze deliveries", &[]).await;
     let connection = rig.connection().await;
     let claims = claim_up_to(&connection, 10).await;
-    let of = |id: &str| claims.iter().filter(|claim| claim.subscription == id).count();
+    let of = |id: &SubscriptionId| claims.iter().filter(|claim| claim.subscription == *id).count();
     assert_eq!((of(&heavy), of(&light)), (5, 5), "an even share");
-    let (picked, read) = rows_read_by_pick(&rig, &[], &[heavy.to_string(), light.to_string()]).await;
+    let (picked, read) = rows_read_by_pick(&rig, &[], &[heavy, light]).await;
     assert!(picked == 2 && read < 100, "{read} rows read to select {picked} subscriptions");
 }
 
 /// How many subscriptions a pick selects, and how many cursors and deliveries it reads. Its duration would vary.
-async fn rows_read_by_pick(rig: &Rig, sources: &[String], subscriptions: &[String]) -> (usize, i64) {
+async fn rows_read_by_pick(rig: &Rig, sources: &[String], subscriptions: &[SubscriptionId]) -> (usize, i64) {
     let connection = rig.claiming_session().await;
     let count = "select sum(idx_tup_fetch + seq_tup_read)::bigint from pg_stat_xact_user_tables
         where relname in ('deliveries', 'subscription_cursors', 'push_subscriptions')";

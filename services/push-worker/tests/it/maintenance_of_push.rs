@@ -74,7 +74,7 @@ async fn partition_is_kept_if_one_of_its_events_is_replayed_at_the_same_time() {
         );
         gate.open();
     };
-    let (actor, delivery) = (tester(), claimed.id.as_str().into());
+    let (actor, delivery) = (tester(), claimed.id.clone());
     let (replayed, ()) = tokio::join!(deliveries::retry(&operator, &actor, &delivery), maintenance);
     replayed.expect("the replay was first");
     let report = run(&open(&rig.db).await).await;

@@ -308,7 +308,7 @@ async fn wk16_nothing_is_sent_after_a_delete_or_pause_during_a_fan_out() {
         let picked = store::pick(&connection, &pick).await.expect("picked").0.remove(0);
         let (lease, quotas) =
             (claim_request(3).lease, [Quota { is_limited_by_script: false, picked, limit: 3, window: 3 }]);
-        let take = Take { lease: &lease, quotas: &quotas, definitions: &[], inline: 0 };
+        let take = Take { lease: &lease, quotas: &quotas, to_load: &[], inline: 0 };
         let act = async {
             match deletes {
                 true => subscriptions::delete(&operator, &tester(), &subscription).await.map(|_| ()),

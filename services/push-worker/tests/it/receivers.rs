@@ -50,9 +50,7 @@ async fn subscription_that_fails_for_days_is_disabled_and_keeps_its_deliveries()
     rig.advance(100.0).await;
     assert_eq!(claim_up_to(&connection, 1).await, []);
     assert_eq!(rig.delivery(&claimed.id).await.state, "pending");
-    subscriptions::resume(&rig.operator().await, &tester(), &claimed.subscription.as_str().into())
-        .await
-        .expect("resumed");
+    subscriptions::resume(&rig.operator().await, &tester(), &claimed.subscription).await.expect("resumed");
     assert_eq!(claim_up_to(&connection, 1).await.len(), 1);
 }
 

@@ -6,7 +6,7 @@ use hooks_api::Outcome;
 use hooks_api::events::{PushTargets, ReplayTargets};
 use hooks_api::push::RetrySchedule;
 use hooks_api::push::settings::NewSubscription;
-use hooks_api::{DeliveryState, SubscriptionId};
+use hooks_api::{DeliveryId, DeliveryState, SubscriptionId};
 use hooks_core::ExposeSecret as _;
 use hooks_core::audit::Actor;
 use hooks_core::db::Connection;
@@ -39,7 +39,7 @@ async fn exhaust(rig: &Rig, connection: &Connection, attempts: u32) -> Claimed {
 }
 
 /// Creates a delivery that failed after five attempts.
-async fn failed() -> (Rig, Connection, String) {
+async fn failed() -> (Rig, Connection, DeliveryId) {
     let rig = Rig::new().await;
     let connection = rig.connection().await;
     rig.subscribe("one", "http://127.0.0.1:9/").await;
@@ -53,7 +53,7 @@ async fn failed() -> (Rig, Connection, String) {
 async fn rp1_replay_begins_a_new_cycle_and_keeps_the_history() {
     let (rig, _, id) = failed().await;
     rig.db.execute("update deliveries set completed_at = completed_at - interval '1 hour'", &[]).await;
-    deliveries::retry(&rig.operator().await, &tester(), &id.as_str().into()).await.expect("replayed");
+    deliveries::retry(&rig.operator().await, &tester(), &id).await.expect("replayed");
     let row = rig.delivery(&id).await;
     assert_eq!((row.counts(), row.completed_at, row.failure.clone()), (("pending", 5, 0), None, None));
     assert!(row.due_in <= 0.0 && row.due_in > -10.0, "due now: {row:?}");
@@ -70,7 +70,7 @@ async fn rp2_concurrent_retries_begin_one_cycle() {
     let barrier = tokio::sync::Barrier::new(sessions.len());
     let all = sessions.iter().map(async |connection| {
         barrier.wait().await;
-        deliveries::retry(connection, &tester(), &id.as_str().into()).await.expect("it is failed or due");
+        deliveries::retry(connection, &tester(), &id).await.expect("it is failed or due");
     });
     futures_util::future::join_all(all).await;
     assert_eq!((rig.numbers(&id).await.len(), rig.delivery(&id).await.counts()), (5, ("pending", 5, 0)));
@@ -80,7 +80,7 @@ async fn rp2_concurrent_retries_begin_one_cycle() {
 #[tokio::test]
 async fn rp4_replayed_delivery_can_be_claimed_at_once() {
     let (rig, connection, id) = failed().await;
-    deliveries::retry(&rig.operator().await, &tester(), &id.as_str().into()).await.expect("replayed");
+    deliveries::retry(&rig.operator().await, &tester(), &id).await.expect("replayed");
     let claimed = only_claim(claim(&connection, &claim_request(1)).await.expect("a claim"));
     assert!(claimed.id == id && claimed.replayed && claimed.spent == 0);
 }
@@ -90,9 +90,7 @@ async fn rp5_a_pending_delivery_is_sent_now_and_keeps_its_place_in_the_schedule(
     let rig = Rig::new().await;
     let (connection, operator) = (rig.connection().await, rig.operator().await);
     let claimed = rig.one_claimed(&connection).await;
-    let rejected = deliveries::retry(&operator, &tester(), &claimed.id.as_str().into())
-        .await
-        .expect_err("it is being sent");
+    let rejected = deliveries::retry(&operator, &tester(), &claimed.id).await.expect_err("it is being sent");
     assert!(
         matches!(&rejected, OperatorError::NotRetryable { state } if *state == DeliveryState::Processing),
         "{rejected}"
@@ -102,13 +100,12 @@ async fn rp5_a_pending_delivery_is_sent_now_and_keeps_its_place_in_the_schedule(
     let open = "update subscription_cursors set backoff_until = clock_timestamp() + interval '1 hour'";
     rig.db.execute(open, &[]).await;
     assert_eq!(claim_up_to(&connection, 1).await, []);
-    deliveries::retry(&operator, &tester(), &claimed.id.as_str().into()).await.expect("retried");
+    deliveries::retry(&operator, &tester(), &claimed.id).await.expect("retried");
     assert_eq!(rig.delivery(&claimed.id).await.counts(), ("pending", 1, 1));
     let again = only_claim(claim(&connection, &claim_request(1)).await.expect("a claim"));
     assert!(again.id == claimed.id && !again.replayed && again.spent == 1);
     record(&connection, success(&again)).await;
-    let rejected =
-        deliveries::retry(&operator, &tester(), &claimed.id.as_str().into()).await.expect_err("delivered");
+    let rejected = deliveries::retry(&operator, &tester(), &claimed.id).await.expect_err("delivered");
     assert!(matches!(rejected, OperatorError::NotRetryable { .. }), "{rejected}");
     let missing = deliveries::retry(&operator, &tester(), &"dlv_nothing".into()).await.expect_err("refused");
     assert!(matches!(missing, OperatorError::NoDelivery(_)), "{missing}");
@@ -121,7 +118,7 @@ async fn delivery_of_a_paused_subscription_is_not_retried() {
     let subscription =
         rig.db.query_one("select subscription_id from deliveries", &[]).await.get::<_, SubscriptionId>(0);
     subscriptions::pause(&operator, &tester(), &subscription, None).await.expect("paused");
-    let rejected = deliveries::retry(&operator, &tester(), &id.as_str().into()).await.expect_err("paused");
+    let rejected = deliveries::retry(&operator, &tester(), &id).await.expect_err("paused");
     assert_eq!(rejected.to_string(), "the subscription is paused; resume it first");
     assert_eq!(rig.delivery(&id).await.counts(), ("failed", 5, 5));
 }
@@ -133,7 +130,7 @@ async fn rp6_replayed_delivery_gets_the_whole_schedule_again() {
     rig.subscribe("one", "http://127.0.0.1:9/").await;
     rig.events(1).await;
     let id = exhaust(&rig, &connection, 3).await.id;
-    deliveries::retry(&rig.operator().await, &tester(), &id.as_str().into()).await.expect("replayed");
+    deliveries::retry(&rig.operator().await, &tester(), &id).await.expect("replayed");
     exhaust(&rig, &connection, 3).await;
     assert_eq!(rig.delivery(&id).await.counts(), ("failed", 6, 3));
     assert_eq!(rig.numbers(&id).await, (1..=6).collect::<Vec<_>>());
@@ -147,7 +144,7 @@ async fn rp7_claim_after_a_replay_supersedes_those_before_it() {
     rig.advance(61.0).await;
     let second = only_claim(claim(&connection, &claim_request(1)).await.expect("a claim"));
     record(&connection, final_failure(&second)).await;
-    deliveries::retry(&rig.operator().await, &tester(), &first.id.as_str().into()).await.expect("replayed");
+    deliveries::retry(&rig.operator().await, &tester(), &first.id).await.expect("replayed");
     let third = only_claim(claim(&connection, &claim_request(1)).await.expect("a claim"));
     assert!(!record(&connection, success(&first)).await.owner);
     assert_eq!(rig.delivery(&first.id).await.counts(), ("processing", 2, 0));
@@ -160,8 +157,7 @@ async fn rp7_claim_after_a_replay_supersedes_those_before_it() {
 async fn delivery_of_a_deleted_event_cannot_be_replayed() {
     let (rig, _, id) = failed().await;
     rig.db.execute("delete from events", &[]).await;
-    let rejected =
-        deliveries::retry(&rig.operator().await, &tester(), &id.as_str().into()).await.expect_err("refused");
+    let rejected = deliveries::retry(&rig.operator().await, &tester(), &id).await.expect_err("refused");
     assert!(matches!(rejected, OperatorError::EventExpired), "{rejected}");
     assert_eq!(rig.delivery(&id).await.counts(), ("failed", 5, 5));
 }
@@ -191,10 +187,9 @@ async fn only_pending_deliveries_can_be_cancelled() {
     let rig = Rig::new().await;
     let (connection, operator) = (rig.connection().await, rig.operator().await);
     let due = rig.due(1).await;
-    deliveries::cancel(&operator, &tester(), &due[0].id.as_str().into()).await.expect("cancelled");
+    deliveries::cancel(&operator, &tester(), &due[0].id).await.expect("cancelled");
     assert_eq!(claim_up_to(&connection, 1).await, []);
-    let rejected =
-        deliveries::cancel(&operator, &tester(), &due[0].id.as_str().into()).await.expect_err("refused");
+    let rejected = deliveries::cancel(&operator, &tester(), &due[0].id).await.expect_err("refused");
     assert!(
         matches!(&rejected, OperatorError::NotCancellable { state } if *state == DeliveryState::Cancelled)
     );
@@ -248,14 +243,14 @@ async fn retry_now_keeps_the_order_of_an_ordered_subscription() {
     record(&connection, final_failure(&first)).await;
     let second = next().await;
     record(&connection, retryable(&second)).await;
-    deliveries::retry(&operator, &tester(), &first.id.as_str().into()).await.expect("retried");
+    deliveries::retry(&operator, &tester(), &first.id).await.expect("retried");
     let again = next().await;
     assert_eq!(again.id, first.id);
     record(&connection, retryable(&again)).await;
     // Now both wait for their next attempt.
-    deliveries::retry(&operator, &tester(), &second.id.as_str().into()).await.expect("retried");
+    deliveries::retry(&operator, &tester(), &second.id).await.expect("retried");
     assert_eq!(claim_up_to(&connection, 2).await, [], "the second event overtook the first");
-    deliveries::retry(&operator, &tester(), &first.id.as_str().into()).await.expect("retried");
+    deliveries::retry(&operator, &tester(), &first.id).await.expect("retried");
     let again = next().await;
     assert_eq!(again.id, first.id);
     record(&connection, success(&again)).await;
@@ -312,7 +307,7 @@ async fn delivery_explains_why_it_is_not_sent() {
     let (connection, operator) = (rig.connection().await, rig.operator().await);
     let claimed = rig.one_claimed(&connection).await;
     let reason = async || {
-        deliveries::show(&operator, &claimed.id.as_str().into(), &RetrySchedule::default())
+        deliveries::show(&operator, &claimed.id, &RetrySchedule::default())
             .await
             .expect("there")
             .status_message
@@ -320,27 +315,18 @@ async fn delivery_explains_why_it_is_not_sent() {
     assert!(reason().await.contains("Sending."), "{}", reason().await);
     record(&connection, retryable(&claimed)).await;
     assert!(reason().await.contains("(attempt 2 of 10)"), "{}", reason().await);
-    subscriptions::pause(
-        &operator,
-        &Actor::named("anna"),
-        &claimed.subscription.as_str().into(),
-        Some("moving house"),
-    )
-    .await
-    .expect("paused");
+    subscriptions::pause(&operator, &Actor::named("anna"), &claimed.subscription, Some("moving house"))
+        .await
+        .expect("paused");
     assert!(
         reason().await.contains("The subscription is paused by anna: moving house."),
         "{}",
         reason().await
     );
-    subscriptions::resume(&operator, &Actor::named("anna"), &claimed.subscription.as_str().into())
-        .await
-        .expect("resumed");
+    subscriptions::resume(&operator, &Actor::named("anna"), &claimed.subscription).await.expect("resumed");
     rig.advance(100.0).await;
     assert!(reason().await.contains("Sending next."), "{}", reason().await);
-    let shown = deliveries::show(&operator, &claimed.id.as_str().into(), &RetrySchedule::default())
-        .await
-        .expect("there");
+    let shown = deliveries::show(&operator, &claimed.id, &RetrySchedule::default()).await.expect("there");
     assert_eq!(shown.attempt_history.len(), 1);
     let text = serde_json::to_string(&shown).expect("json");
     assert!(!text.contains("whsec_") && !text.contains("secret"), "{text}");

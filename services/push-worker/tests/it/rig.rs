@@ -12,13 +12,13 @@ use hooks_core::service::{Addresses, Running as _};
 use hooks_http1::destination::{Policy, SystemResolver};
 use hooks_inspector::push::subscriptions::{self, SettingsContext};
 use hooks_push_worker::app::{self, Running};
-use hooks_push_worker::attempt::outcome::Verdict;
 use hooks_push_worker::claim::batch::{Again, Batch, ClaimError, ClaimRequest};
 use hooks_push_worker::dependencies::Dependencies;
 use hooks_push_worker::limits::script_queue::ScriptQueue;
 use hooks_push_worker::limits::slots::Capacity;
 use hooks_push_worker::limits::window::Windows;
 use hooks_push_worker::store::{self, Claimed, Lease, Recorded, Row};
+use hooks_push_worker::work::verdict::Verdict;
 use hooks_testkit::db::TestDb;
 use hooks_testkit::until;
 use std::collections::HashMap;
@@ -361,7 +361,7 @@ pub async fn claim(connection: &Connection, request: &ClaimRequest) -> Result<Ba
     let request = ClaimRequest { subscriptions: store::with_work(connection, &[]).await?, ..request.clone() };
     let batch = hooks_push_worker::claim::batch::claim(connection, &request, |_| false).await?;
     let at_once = batch.unfinished.iter().filter(|(_, again)| *again == Again::After(Duration::ZERO));
-    let subscriptions: Vec<String> = at_once.map(|(id, _)| id.clone()).collect();
+    let subscriptions: Vec<SubscriptionId> = at_once.map(|(id, _)| id.clone()).collect();
     if batch.claims.is_empty() && batch.failed.is_none() && !subscriptions.is_empty() {
         return hooks_push_worker::claim::batch::claim(
             connection,

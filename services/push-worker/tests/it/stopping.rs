@@ -3,8 +3,8 @@
 use crate::rig::{Rig, TIMEOUT, claim_up_to, final_failure, record, result};
 use hooks_api::push::settings::NewSubscription;
 use hooks_api::{FailureReason, OnFailure, Outcome};
-use hooks_push_worker::attempt::outcome::Verdict;
 use hooks_push_worker::store;
+use hooks_push_worker::work::verdict::Verdict;
 use hooks_testkit::receiver::Receiver;
 use hooks_testkit::until;
 

@@ -1,8 +1,10 @@
 //! Masks the credentials that a server repeats in its response. Members can read stored responses.
 
-use super::MIN_URL_SECRET_LENGTH;
 use hooks_api::push::encrypted::MASK;
 use url::Url;
+
+/// Shorter parts of a URL, such as `hooks` or `v1`, are not credentials and appear in messages by chance. In bytes.
+pub const MIN_URL_SECRET_LENGTH: usize = 6;
 
 /// Shorter values appear by chance, as the `1` of `X-Version: 1` does. In bytes.
 const MIN_LENGTH: usize = 4;

@@ -1,28 +1,26 @@
 //! What a subscription proves its identity with: headers, a password, an OAuth2 token or a client certificate.
 
+mod basic_auth;
 mod echo;
 mod oauth2;
+mod token;
 mod token_cache;
 
-pub use token_cache::Token;
+pub use echo::MIN_URL_SECRET_LENGTH;
+pub use token::{Token, TokenError};
 
 use crate::attempt::config::WorkerConfig;
 use crate::attempt::connect::TlsClient;
-use crate::context::Context;
-use base64::Engine;
-use base64::engine::general_purpose::STANDARD;
+use crate::attempt::network::Network;
+use basic_auth::basic;
 use echo::Secrets;
 use hooks_api::FieldError;
 use hooks_api::push::encrypted::{BasicAuth, Headers, SecretText, Tls};
 use hooks_api::push::settings::Settings;
 use hooks_http1::{Pem, PemError, Request};
-pub use oauth2::TokenError;
 use std::sync::Arc;
 use token_cache::TokenCache;
 use tokio::time::Instant;
-
-/// Shorter parts of a URL, such as `hooks` or `v1`, are not credentials and appear in messages by chance. In bytes.
-pub const MIN_URL_SECRET_LENGTH: usize = 6;
 
 /// The settings `headers`, `basic_auth`, `oauth2` and `tls`, ready for use. An edit of the subscription replaces them,
 /// and so discards its token, TLS sessions and connections.
@@ -63,13 +61,13 @@ impl Credentials {
     /// The token for the next request. None without `oauth2`.
     pub async fn token(
         &self,
-        context: &Context,
+        network: &Network,
         config: &WorkerConfig,
         deadline: Instant,
     ) -> Result<Option<Arc<Token>>, TokenError> {
         let Some((client, cache)) = &self.oauth2 else { return Ok(None) };
         // Boxed, so that the attempts of other subscriptions do not carry this future's state.
-        Box::pin(cache.get(client.request_token(context, config, deadline), deadline)).await.map(Some)
+        Box::pin(cache.get(client.request_token(network, config, deadline), deadline)).await.map(Some)
     }
 
     /// Sets the headers and the authorization. They replace what the sender or a script has set.
@@ -97,11 +95,6 @@ impl Credentials {
             [Some(&self.secrets), token.map(|token| &token.secrets)].into_iter().flatten(),
         )
     }
-}
-
-/// The value of `Authorization` for Basic authentication (RFC 7617).
-fn basic(username: &str, password: &str) -> String {
-    format!("Basic {}", STANDARD.encode(format!("{username}:{password}")))
 }
 
 fn pem(tls: &Tls) -> Pem<'_> {

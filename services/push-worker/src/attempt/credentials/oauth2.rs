@@ -1,12 +1,12 @@
 //! Requests tokens with the client credentials grant (RFC 6749, section 4.4).
 
+use super::basic_auth::basic;
 use super::echo::{self, Secrets};
-use super::{Token, basic};
+use super::token::{Token, TokenError};
 use crate::attempt::config::WorkerConfig;
-use crate::attempt::connect::{SendError, TlsClient};
-use crate::attempt::outgoing::{Outgoing, USER_AGENT};
-use crate::attempt::sender::Response;
-use crate::context::Context;
+use crate::attempt::connect::TlsClient;
+use crate::attempt::network::Network;
+use crate::attempt::sender::{Outgoing, Response, USER_AGENT};
 use hooks_api::push::encrypted::{ClientAuth, OAuth2};
 use hooks_http1::destination::ResolveError;
 use hooks_http1::{Request, request_target};
@@ -21,21 +21,6 @@ const DEFAULT_LIFETIME: Duration = Duration::from_secs(300);
 const MAX_LIFETIME: Duration = Duration::from_secs(365 * 86_400);
 /// Longer `error` codes are not recorded. Those of RFC 6749 have at most 25 characters.
 const MAX_CODE_BYTES: usize = 64;
-
-/// Why a token request failed. Contains nothing of the response but its status and `error` code.
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum TokenError {
-    #[error("{0}")]
-    Destination(#[from] ResolveError),
-    #[error("{0}")]
-    Send(#[from] SendError),
-    #[error("no response within push.attempt_timeout")]
-    Timeout,
-    #[error("the server responded with status {status}{}", code.as_ref().map(|code| format!(" ({code})")).unwrap_or_default())]
-    Rejected { status: u16, code: Option<String> },
-    #[error("the server responded with status {status}, but without a valid access_token")]
-    NoToken { status: u16 },
-}
 
 /// The setting `oauth2`, ready for use.
 #[derive(Debug)]
@@ -52,20 +37,20 @@ impl Client {
     /// Uses the same destination policy, proxy and deadline as the delivery.
     pub async fn request_token(
         &self,
-        context: &Context,
+        network: &Network,
         config: &WorkerConfig,
         deadline: Instant,
     ) -> Result<Token, TokenError> {
         let url = config.policy.check_url(&self.settings.token_url).map_err(ResolveError::Blocked)?;
-        let resolving = config.policy.resolve(&url, &context.dependencies.resolver);
+        let resolving = config.policy.resolve(&url, &network.resolver);
         let addresses = timeout_at(deadline, resolving).await.map_err(|_| TokenError::Timeout)??;
         let outgoing = Outgoing {
             request: self.request(request_target(&url)),
             url,
             tls: self.tls.clone(),
-            clearance: None,
+            erasure_check: None,
         };
-        self.read(&config.sender.send(outgoing, addresses, deadline, &context.cut).await?)
+        self.read(&config.sender.send(outgoing, addresses, deadline, &network.cut).await?)
     }
 
     fn request(&self, target: String) -> Request {

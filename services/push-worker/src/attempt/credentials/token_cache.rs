@@ -1,8 +1,6 @@
 //! Caches the OAuth2 token of one subscription, or the failure to get it.
 
-use super::TokenError;
-use super::echo::Secrets;
-use hooks_api::push::encrypted::SecretText;
+use super::token::{Token, TokenError};
 use parking_lot::Mutex;
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,22 +11,6 @@ const RENEW_AFTER: f64 = 0.8;
 /// How long a failure is cached, and the shortest time between two discards. A backlog with wrong credentials would
 /// otherwise send one token request for each delivery.
 const PAUSE: Duration = Duration::from_secs(5);
-
-/// An access token.
-#[derive(Debug)]
-pub struct Token {
-    pub(super) value: SecretText,
-    pub(super) secrets: Secrets,
-    lifetime: Duration,
-}
-
-impl Token {
-    pub(super) fn new(value: &str, lifetime: Duration) -> Self {
-        let mut secrets = Secrets::default();
-        secrets.add(value);
-        Self { value: value.into(), secrets, lifetime }
-    }
-}
 
 type TokenResult = Result<Arc<Token>, TokenError>;
 

@@ -7,10 +7,13 @@
 mod pages;
 mod progress;
 
-use crate::context::Context;
+use crate::attempt::config::LiveConfig;
+use crate::metrics::Metrics;
 use crate::store::{self, PageLimit, Waiting};
+use crate::work::list::WorkList;
+use hooks_api::SubscriptionId;
 use hooks_core::backoff::Reconnect;
-use hooks_core::db::{Connection, ListenState, StoreError};
+use hooks_core::db::{Connection, ListenState, Pool, StoreError};
 use hooks_filter::Filter;
 use pages::Pages;
 use progress::Progress;
@@ -18,7 +21,9 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tokio::runtime::Handle;
+use tokio::sync::Notify;
 use tokio::task::JoinHandle;
+use tokio_util::sync::CancellationToken;
 use uuid::Uuid;
 
 type Error = tokio_postgres::Error;
@@ -43,8 +48,12 @@ const MAX_FILTERS: usize = 10_000;
 /// Applies filters until shutdown.
 #[derive(Debug)]
 pub struct Filtering {
-    context: Arc<Context>,
-    listen: ListenState,
+    pool: Pool,
+    config: LiveConfig,
+    /// The worker's version of the claim protocol (L12).
+    protocol: i32,
+    work: Arc<WorkList>,
+    metrics: Metrics,
     pause: Reconnect,
     /// Whether any subscription has a filter. Without one, notifications are ignored.
     is_used: bool,
@@ -53,10 +62,10 @@ pub struct Filtering {
     /// The version of the log from which `pages` and `unwritten` were read.
     log_version: i64,
     /// What has not been written yet, because nothing matched.
-    unwritten: HashMap<String, Progress>,
+    unwritten: HashMap<SubscriptionId, Progress>,
     written_at: Instant,
     /// Subscriptions that had no room for more deliveries.
-    full: HashSet<String>,
+    full: HashSet<SubscriptionId>,
     /// Whether a cursor was locked or had moved.
     is_contended: bool,
     /// Selects the subscriptions that catch up next.
@@ -66,10 +75,13 @@ pub struct Filtering {
 }
 
 impl Filtering {
-    pub fn new(context: Arc<Context>, listen: ListenState) -> Self {
+    pub fn new(pool: Pool, config: LiveConfig, protocol: i32, work: Arc<WorkList>, metrics: Metrics) -> Self {
         Self {
-            context,
-            listen,
+            pool,
+            config,
+            protocol,
+            work,
+            metrics,
             pause: Reconnect::default(),
             is_used: false,
             filters: HashMap::new(),
@@ -85,19 +97,26 @@ impl Filtering {
     }
 
     /// Runs until shutdown, on a thread of its own: large bodies and many filters would hold up running requests.
-    pub fn start(self) -> JoinHandle<()> {
+    pub fn start(
+        self,
+        new_events: Arc<Notify>,
+        listen: ListenState,
+        shutdown: CancellationToken,
+    ) -> JoinHandle<()> {
         let runtime = Handle::current();
-        tokio::task::spawn_blocking(move || runtime.block_on(self.run()))
+        tokio::task::spawn_blocking(move || runtime.block_on(self.run(&new_events, &listen, &shutdown)))
     }
 
-    async fn run(mut self) {
-        let shutdown = self.context.shutdown.clone();
+    async fn run(mut self, new_events: &Notify, listen: &ListenState, shutdown: &CancellationToken) {
         while !shutdown.is_cancelled() {
             let began = Instant::now();
             match self.round().await {
                 Ok(is_behind) => {
                     self.pause.reset();
-                    self.wait(began.elapsed(), is_behind).await;
+                    tokio::select! {
+                        () = self.wait(new_events, listen, began.elapsed(), is_behind) => {}
+                        () = shutdown.cancelled() => {}
+                    }
                 }
                 Err(error) => {
                     log::warn!("applying filters failed, trying again: {error}");
@@ -111,35 +130,34 @@ impl Filtering {
     }
 
     /// Waits for new events. Pauses at least as long as the last round took, so that the next one serves more events at once.
-    async fn wait(&self, took: Duration, is_behind: bool) {
+    async fn wait(&self, new_events: &Notify, listen: &ListenState, took: Duration, is_behind: bool) {
         let poll = match self.is_contended || !self.full.is_empty() {
             true => RETRY_INTERVAL,
-            false => self.listen.poll_interval(),
+            false => listen.poll_interval(),
         };
-        let new_events = async {
+        let woken = async {
             tokio::time::sleep(took.min(RETRY_INTERVAL)).await;
             match (is_behind, self.is_used) {
                 (true, _) => {}
-                (false, true) => self.context.new_events.notified().await,
+                (false, true) => new_events.notified().await,
                 (false, false) => std::future::pending().await,
             }
         };
         tokio::select! {
-            () = new_events => {}
+            () = woken => {}
             () = tokio::time::sleep(poll) => {}
-            () = self.context.shutdown.cancelled() => {}
         }
     }
 
     /// Applies filters to the next events. Returns true if some subscriptions have more.
     async fn round(&mut self) -> Result<bool, StoreError> {
-        let connection = self.context.pool.get().await?;
+        let connection = self.pool.get().await?;
         self.is_used = self.is_used || store::has_filters(&connection).await?;
         if !self.is_used {
             return Ok(false);
         }
-        let full: Vec<&str> = self.full.iter().map(String::as_str).collect();
-        let (protocol, config) = (self.context.dependencies.protocol, self.context.config());
+        let full: Vec<&SubscriptionId> = self.full.iter().collect();
+        let (protocol, config) = (self.protocol, self.config.current());
         let waiting = store::filtered(&connection, protocol, &config.paused_sources, &full).await?;
         if waiting.is_empty() {
             self.is_used = store::has_filters(&connection).await?;
@@ -192,7 +210,7 @@ impl Filtering {
             self.filters.clear();
         }
         let new = waiting.iter().filter(|subscription| !self.filters.contains_key(&subscription.filter_id));
-        let new: Vec<&str> = new.map(|subscription| subscription.id.as_str()).collect();
+        let new: Vec<&SubscriptionId> = new.map(|subscription| &subscription.id).collect();
         if new.is_empty() {
             return Ok(());
         }
@@ -268,7 +286,7 @@ impl Filtering {
         all.iter_mut()
             .filter(|progress| progress.continues_in(&page))
             .for_each(|progress| progress.apply(&page));
-        self.context.metrics.broken_bodies.inc_by(broken() - counted);
+        self.metrics.broken_bodies.inc_by(broken() - counted);
         Ok(page.last)
     }
 
@@ -285,25 +303,24 @@ impl Filtering {
             let (now, later) = rest.split_at(rest.iter().take_while(fits).count().max(1));
             rest = later;
             let passing: Vec<_> = now.iter().map(|progress| progress.passing(newest)).collect();
-            let passed = store::pass_events(connection, self.context.dependencies.protocol, &passing).await?;
+            let passed = store::pass_events(connection, self.protocol, &passing).await?;
             self.is_contended |= passed.len() < now.len();
-            let by_id: HashMap<&str, &Progress> =
-                now.iter().map(|progress| (progress.id.as_str(), *progress)).collect();
+            let by_id: HashMap<&SubscriptionId, &Progress> =
+                now.iter().map(|progress| (&progress.id, *progress)).collect();
             for result in passed {
-                let excluded =
-                    by_id.get(result.id.as_str()).map_or(0, |known| known.excluded_until(result.cursor));
+                let excluded = by_id.get(&result.id).map_or(0, |known| known.excluded_until(result.cursor));
                 if self.labels.len() < MAX_LABELS {
                     self.labels.insert(result.name.clone());
                 }
                 let label = self.labels.get(&result.name).map_or(OTHERS, String::as_str);
-                self.context.metrics.filtered_out(label, excluded);
+                self.metrics.filtered_out(label, excluded);
                 if result.is_full {
                     self.full.insert(result.id);
                 }
             }
             now.iter()
                 .filter(|progress| !progress.matching.is_empty())
-                .for_each(|progress| self.context.agenda.add(&progress.id));
+                .for_each(|progress| self.work.add(&progress.id));
         }
         Ok(())
     }

@@ -1,6 +1,7 @@
 //! How far the filter of a subscription was applied.
 
 use crate::store::{Page, Passing, Waiting};
+use hooks_api::SubscriptionId;
 use hooks_filter::Filter;
 use std::sync::Arc;
 use time::OffsetDateTime;
@@ -9,7 +10,7 @@ use uuid::Uuid;
 /// The events after a subscription's cursor to which its filter was applied.
 #[derive(Debug)]
 pub struct Progress {
-    pub id: String,
+    pub id: SubscriptionId,
     pub filter_id: Uuid,
     filter: Arc<Filter>,
     /// The cursor in the database.

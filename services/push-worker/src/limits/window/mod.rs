@@ -5,17 +5,20 @@ mod rule;
 #[cfg(test)]
 mod tests;
 
-pub use rule::{Baseline, Sample, Window};
+pub use rule::Sample;
 
-use crate::context::Context;
 use crate::store;
-use hooks_core::db::StoreError;
+use crate::work::list::WorkList;
+use crate::work::window::{Window, WindowChange};
+use hooks_api::SubscriptionId;
+use hooks_core::db::{Pool, StoreError};
 use parking_lot::{Mutex, MutexGuard};
 use rule::Controller;
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tokio::sync::Notify;
+use tokio_util::sync::CancellationToken;
 
 /// Cheap to clone.
 #[derive(Debug, Clone)]
@@ -24,8 +27,8 @@ pub struct Windows(Arc<Shared>);
 #[derive(Debug)]
 struct Shared {
     timeout: Mutex<Duration>,
-    known: Mutex<HashMap<String, Handle>>,
-    unsaved: Mutex<Vec<(String, Handle)>>,
+    known: Mutex<HashMap<SubscriptionId, Handle>>,
+    unsaved: Mutex<Vec<(SubscriptionId, Handle)>>,
     changed: Notify,
 }
 
@@ -40,13 +43,10 @@ struct Entry {
     is_saving: bool,
 }
 
-/// A window to write on condition of `version`.
+/// A window that is being written.
 #[derive(Debug)]
-pub struct Change {
-    pub subscription: String,
-    pub window: Window,
-    pub version: i64,
-    pub new_version: i64,
+struct Unsaved {
+    change: WindowChange,
     entry: Handle,
 }
 
@@ -54,7 +54,7 @@ pub struct Change {
 #[derive(Debug)]
 pub struct Ticket {
     windows: Windows,
-    subscription: String,
+    subscription: SubscriptionId,
     entry: Handle,
     round: u64,
     sample: Option<Sample>,
@@ -77,11 +77,17 @@ impl Windows {
 
     /// Takes what a claim has read under the lock of the cursor row. Returns how many requests may be open, which is fewer than
     /// stored if this worker has not written its change yet.
-    pub fn limit(&self, subscription: &str, stored: Window, version: i64, ceiling: usize) -> usize {
+    pub fn limit(
+        &self,
+        subscription: &SubscriptionId,
+        stored: Window,
+        version: i64,
+        ceiling: usize,
+    ) -> usize {
         let new =
             || Entry { controller: Controller::new(*lock(&self.0.timeout)), stored: None, is_saving: false };
         let handle = lock(&self.0.known)
-            .entry(subscription.to_owned())
+            .entry(subscription.clone())
             .or_insert_with(|| Arc::new(Mutex::new(new())))
             .clone();
         let (mut entry, now) = (lock(&handle), Instant::now());
@@ -100,19 +106,13 @@ impl Windows {
 
     /// Adds a request to a round. `in_flight` counts the open requests of all workers after its claim. Returns None for a
     /// subscription without a window.
-    pub fn start(&self, subscription: &str, in_flight: usize) -> Option<Ticket> {
+    pub fn start(&self, subscription: &SubscriptionId, in_flight: usize) -> Option<Ticket> {
         let entry = lock(&self.0.known).get(subscription)?.clone();
         let round = {
             let controller = &mut lock(&entry).controller;
             controller.start(in_flight >= controller.window().size)
         };
-        Some(Ticket {
-            windows: self.clone(),
-            subscription: subscription.to_owned(),
-            entry,
-            round,
-            sample: None,
-        })
+        Some(Ticket { windows: self.clone(), subscription: subscription.clone(), entry, round, sample: None })
     }
 
     /// Applies a reloaded `push.attempt_timeout`. If it has changed, the next claims read the stored windows again.
@@ -123,29 +123,27 @@ impl Windows {
         }
     }
 
-    pub fn forget(&self, subscription: &str) {
+    pub fn forget(&self, subscription: &SubscriptionId) {
         lock(&self.0.known).remove(subscription);
     }
 
-    fn note_change(&self, subscription: &str, handle: &Handle, entry: &mut Entry) {
+    fn note_change(&self, subscription: &SubscriptionId, handle: &Handle, entry: &mut Entry) {
         if !entry.is_saving && entry.stored.is_some_and(|(window, _)| window != entry.controller.window()) {
             entry.is_saving = true;
-            lock(&self.0.unsaved).push((subscription.to_owned(), handle.clone()));
+            lock(&self.0.unsaved).push((subscription.clone(), handle.clone()));
             self.0.changed.notify_one();
         }
     }
 
     /// The windows to write. [`Self::saved`] must follow.
-    fn changes(&self) -> Vec<Change> {
-        let change = |(subscription, handle): (String, Handle)| {
+    fn changes(&self) -> Vec<Unsaved> {
+        let change = |(subscription, handle): (SubscriptionId, Handle)| {
             let entry = lock(&handle);
             let (window, (stored, version)) = (entry.controller.window(), entry.stored.unwrap_or_default());
             let is_new = (window.size, window.backoff_until) != (stored.size, stored.backoff_until);
-            Change {
-                subscription,
-                window,
-                version,
-                new_version: version + i64::from(is_new),
+            let new_version = version + i64::from(is_new);
+            Unsaved {
+                change: WindowChange { subscription, window, version, new_version },
                 entry: handle.clone(),
             }
         };
@@ -154,11 +152,11 @@ impl Windows {
     }
 
     /// If somebody else has changed the window first, the next claim takes theirs and discards the rounds.
-    fn saved(&self, change: &Change, is_written: bool) {
-        let mut entry = lock(&change.entry);
+    fn saved(&self, Unsaved { change, entry: handle }: &Unsaved, is_written: bool) {
+        let mut entry = lock(handle);
         entry.is_saving = false;
         entry.stored = is_written.then_some((change.window, change.new_version));
-        self.note_change(&change.subscription, &change.entry, &mut entry);
+        self.note_change(&change.subscription, handle, &mut entry);
     }
 }
 
@@ -177,28 +175,28 @@ impl Drop for Ticket {
 }
 
 /// Writes changed windows until shutdown. This is a task of its own, because it waits for cursor rows, which operators lock.
-pub async fn save(context: Arc<Context>) {
+pub async fn save(windows: Windows, pool: Pool, work: Arc<WorkList>, shutdown: CancellationToken) {
     loop {
         tokio::select! {
-            () = context.windows.0.changed.notified() => {}
-            () = context.shutdown.cancelled() => return,
+            () = windows.0.changed.notified() => {}
+            () = shutdown.cancelled() => return,
         }
-        let changes = context.windows.changes();
-        let written = write(&context, &changes).await.unwrap_or_else(|error| {
+        let all = windows.changes();
+        let written = write(&pool, &all).await.unwrap_or_else(|error| {
             log::warn!("cannot store the windows of subscriptions: {error}");
             HashSet::new()
         });
-        for change in &changes {
-            context.windows.saved(change, written.contains(&change.subscription));
+        for unsaved in &all {
+            let change = &unsaved.change;
+            windows.saved(unsaved, written.contains(&change.subscription));
             if change.new_version > change.version {
-                context
-                    .agenda
-                    .add_at(&change.subscription, change.window.backoff_until.unwrap_or_else(Instant::now));
+                work.add_at(&change.subscription, change.window.backoff_until.unwrap_or_else(Instant::now));
             }
         }
     }
 }
 
-async fn write(context: &Context, changes: &[Change]) -> Result<HashSet<String>, StoreError> {
-    Ok(store::save_windows(&*context.pool.get().await?, changes).await?)
+async fn write(pool: &Pool, all: &[Unsaved]) -> Result<HashSet<SubscriptionId>, StoreError> {
+    let changes: Vec<&WindowChange> = all.iter().map(|unsaved| &unsaved.change).collect();
+    Ok(store::save_windows(&*pool.get().await?, &changes).await?)
 }

@@ -1,11 +1,10 @@
 //! The rule of the window, without I/O or a clock. shared/docs/adr/0021-the-window.md says where its numbers come from.
 
+use crate::work::window::{Baseline, START, Window};
 use hooks_api::WindowReason;
 use std::collections::HashMap;
 use std::time::{Duration, Instant};
 
-/// The size at which a window starts, and at which the baseline is measured.
-pub const START: usize = 10;
 /// From a window of [`START`] on, a round has this many requests.
 const ROUND: (usize, usize) = (20, 50);
 /// Response times that differ by less are equal.
@@ -14,33 +13,6 @@ const BASELINE_LIFETIME: Duration = Duration::from_secs(600);
 const BACKOFF: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(60));
 /// The longest pause that `Retry-After` can request for a whole subscription.
 const MAX_RETRY_AFTER: Duration = Duration::from_secs(300);
-
-/// How a receiver does at a window of [`START`].
-#[derive(Debug, Clone, Copy, PartialEq)]
-pub struct Baseline {
-    /// The mean time of successful requests.
-    pub seconds: f64,
-    /// The share of other requests, from 0 to 1.
-    pub failures: f64,
-    pub until: Instant,
-}
-
-/// The part of a window that all workers share.
-#[derive(Debug, Clone, Copy, PartialEq)]
-pub struct Window {
-    pub size: usize,
-    pub reason: Option<WindowReason>,
-    pub baseline: Option<Baseline>,
-    /// The length of the last pause, if no round has succeeded since.
-    pub backoff: Duration,
-    pub backoff_until: Option<Instant>,
-}
-
-impl Default for Window {
-    fn default() -> Self {
-        Self { size: START, reason: None, baseline: None, backoff: Duration::ZERO, backoff_until: None }
-    }
-}
 
 /// The result of a request.
 #[derive(Debug, Clone, Copy, Default)]

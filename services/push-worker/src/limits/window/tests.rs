@@ -1,7 +1,8 @@
 //! Runs the rule against model receivers, with simulated time, an endless backlog and the first retries of the default schedule.
 
-use super::rule::{Controller, START};
+use super::rule::Controller;
 use super::*;
+use crate::work::window::START;
 use hooks_api::WindowReason;
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
@@ -244,12 +245,16 @@ fn round_needs_fewer_results_if_requests_leave_it_and_its_baseline_expires() {
 #[test]
 fn worker_obeys_its_unsaved_window_until_another_one_wins() {
     let windows = Windows::new(Duration::from_secs(30));
-    let limit = |size, version| windows.limit("a", Window { size, ..Window::default() }, version, 256);
+    let limit =
+        |size, version| windows.limit(&"a".into(), Window { size, ..Window::default() }, version, 256);
     assert_eq!(limit(8, 3), 8);
-    windows.start("a", 1).expect("a window").finish(Sample { status: Some(429), ..Sample::default() });
+    windows
+        .start(&"a".into(), 1)
+        .expect("a window")
+        .finish(Sample { status: Some(429), ..Sample::default() });
     assert_eq!(limit(8, 3), 4);
     let changes = windows.changes();
-    assert_eq!((changes.len(), changes[0].version, changes[0].new_version), (1, 3, 4));
+    assert_eq!((changes.len(), changes[0].change.version, changes[0].change.new_version), (1, 3, 4));
     windows.saved(&changes[0], false);
     assert_eq!((limit(9, 4), windows.changes().len()), (9, 0));
 }

@@ -1,0 +1,9 @@
+//! Basic authentication, for receivers and for token requests.
+
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+
+/// The value of `Authorization` for Basic authentication (RFC 7617).
+pub fn basic(username: &str, password: &str) -> String {
+    format!("Basic {}", STANDARD.encode(format!("{username}:{password}")))
+}

@@ -1,0 +1,21 @@
+//! The errors of maintenance.
+
+use hooks_core::db::{StoreError, describe};
+
+/// Why maintenance cannot run or did not finish.
+#[derive(Debug, thiserror::Error)]
+pub enum Error {
+    /// The tables belong to another role. Nothing was changed.
+    #[error(
+        "{me} does not own the tables: set HOOKS_MAINTENANCE_DATABASE_URL to a member of the role {owner}"
+    )]
+    NotOwner { me: String, owner: String },
+    #[error("the database has no schema hooks_relay; run `hooksctl migrate`")]
+    NoSchema,
+    #[error("{}", describe(.0))]
+    Database(#[from] tokio_postgres::Error),
+    #[error("cannot read the sources, so nothing was deleted: {0}")]
+    Sources(StoreError),
+    #[error("cannot connect to the database: {0}")]
+    Connect(#[from] hooks_core::db::ConnectError),
+}

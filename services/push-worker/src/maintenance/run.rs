@@ -1,0 +1,97 @@
+//! One run of maintenance: its connection, its lock, and the order of its steps.
+
+use super::error::Error;
+use super::report::Report;
+use super::retentions::Retentions;
+use super::settings::Settings;
+use super::{history, partition, retention, statements};
+use hooks_core::config::Retention;
+use hooks_core::db::{Connection, ConnectionOptions, Target, connect};
+use std::time::Duration;
+
+/// Key of the advisory lock. No other lock may use it.
+const LOCK: i64 = 0x686f_6f6b_735f_6d74;
+
+/// How long to wait for a lock on the log. All later requests for the lock queue up behind ours and wait as long.
+const LOCK_TIMEOUT: Duration = Duration::from_millis(200);
+
+/// The result of a run.
+#[derive(Debug)]
+pub enum RunResult {
+    Done(Report),
+    /// Another process is running maintenance, so there is nothing to do.
+    Busy,
+}
+
+/// Opens a connection that acts as the owner of the tables. Do not connect through a transaction pooler, because locks
+/// and roles belong to the session.
+pub async fn open(target: &Target) -> Result<Connection, Error> {
+    let options =
+        ConnectionOptions { lock_timeout: LOCK_TIMEOUT, ..ConnectionOptions::unhurried("hooks-maintenance") };
+    let connection = connect(target, &options).await?;
+    become_owner(&connection).await?;
+    Ok(connection)
+}
+
+async fn become_owner(connection: &Connection) -> Result<(), Error> {
+    let row = connection.row(statements::ACCESS, &[]).await?.ok_or(Error::NoSchema)?;
+    if row.get("is_owner") {
+        return Ok(());
+    }
+    let (me, owner): (String, String) = (row.get("me"), row.get("owner"));
+    if !row.get::<_, bool>("is_member") {
+        return Err(Error::NotOwner { me, owner });
+    }
+    // A role name cannot be a parameter. This one comes from the catalogue and is quoted.
+    connection.batch_execute(&format!("set role \"{}\"", owner.replace('"', "\"\""))).await?;
+    Ok(())
+}
+
+/// Runs all maintenance once, on a connection from [`open`].
+pub async fn run_once(connection: &Connection, settings: &Settings) -> Result<RunResult, Error> {
+    let locked: bool = connection.query_one("select pg_try_advisory_lock($1)", &[&LOCK]).await?.get(0);
+    if !locked {
+        return Ok(RunResult::Busy);
+    }
+    let done = run_locked(connection, settings).await;
+    // If this fails, the session is broken, and PostgreSQL releases the lock when it ends.
+    let _ = connection.execute("select pg_advisory_unlock($1)", &[&LOCK]).await;
+    Ok(RunResult::Done(done?))
+}
+
+async fn run_locked(connection: &Connection, settings: &Settings) -> Result<Report, Error> {
+    let mut report = Report::default();
+    // First, because ingest cannot store events without partitions.
+    partition::create_ahead(connection, &mut report).await?;
+    // Before anything is deleted, so that a failure deletes nothing.
+    let retentions = Retentions::read(connection, &settings.config).await?;
+    retention::apply(connection, settings, &retentions, &mut report).await?;
+    history::purge(connection, settings, &mut report).await?;
+    purge_tables(connection, settings, &mut report).await?;
+    Ok(report)
+}
+
+async fn purge_tables(
+    connection: &Connection,
+    settings: &Settings,
+    report: &mut Report,
+) -> Result<(), Error> {
+    connection.run(statements::FORGET_DAYS, &[]).await?;
+    report.tokens = connection.run(statements::PURGE_TOKENS, &[]).await?;
+    report.replay_requests = connection.run(statements::PURGE_REPLAYS, &[]).await?;
+    report.stale_instances = connection.run(statements::PURGE_INSTANCES, &[]).await?
+        + connection.run(statements::PURGE_LISTENERS, &[]).await?;
+    report.handshakes = connection.run(statements::PURGE_HANDSHAKES, &[]).await?;
+    if let Some(row) = connection.row(statements::PURGE_ACCOUNTS, &[]).await? {
+        report.sign_ins = u64::try_from(row.get::<_, i64>("ended")).unwrap_or(0);
+    }
+    connection.run(statements::PURGE_SEARCH, &[]).await?;
+    connection.run(statements::PURGE_DUPLICATES, &[]).await?;
+    connection.run(statements::PURGE_NOTICES, &[]).await?;
+    connection.run(statements::PURGE_TESTS, &[]).await?;
+    connection.run(statements::PURGE_INCIDENTS, &[]).await?;
+    if let Retention::For(kept) = settings.audit_retention {
+        report.audit = connection.run(statements::PURGE_AUDIT, &[&kept.as_secs_f64()]).await?;
+    }
+    Ok(())
+}

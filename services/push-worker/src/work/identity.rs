@@ -1,0 +1,10 @@
+//! How a worker identifies itself to the database.
+
+/// Sent with every claim and result.
+#[derive(Debug, Clone)]
+pub struct WorkerIdentity {
+    /// The name of the worker, which is shown to operators.
+    pub name: String,
+    /// The worker's version of the claim protocol (L12).
+    pub protocol: i32,
+}
