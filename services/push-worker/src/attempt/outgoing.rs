@@ -1,12 +1,11 @@
 //! Passes a subscription and a stored event to `hooks_outgoing`, which builds the request.
 
 use crate::attempt::credentials::{Credentials, Token};
-use crate::attempt::erasure_check::Clearance;
+use crate::attempt::sender::Outgoing;
 use hooks_api::FieldError;
 use hooks_api::push::settings::Settings;
 use hooks_core::Secret;
 use hooks_core::event::Event;
-use hooks_http1::{Request, TlsClient};
 use hooks_outgoing::{Draft, Label, Plan, Signing};
 use hooks_verify::Locations;
 use time::OffsetDateTime;
@@ -19,21 +18,6 @@ pub struct Shape {
     /// Where the source has or had its credentials.
     locations: Locations,
     pub credentials: Credentials,
-}
-
-/// A request ready to be sent.
-#[derive(Clone, derive_more::Debug)]
-pub struct Outgoing {
-    /// The destination. The target of the request can have another query, because some schemes sign there.
-    #[debug(skip)]
-    pub url: Url,
-    #[debug(skip)]
-    pub request: Request,
-    /// None uses the machine's authorities and no client certificate.
-    pub tls: Option<TlsClient>,
-    /// The sender checks it when it has a connection. None if the request contains no stored event.
-    #[debug(skip)]
-    pub clearance: Option<Clearance>,
 }
 
 impl Shape {
@@ -87,7 +71,7 @@ impl Shape {
         let bearer = token.map(|token| token.value.expose());
         let finished = draft.finish(&self.event(event), &self.plan, bearer, label, now);
         let (url, request) = finished.map_err(|error| error.to_string())?;
-        Ok(Outgoing { url, request, tls: self.credentials.tls.clone(), clearance: None })
+        Ok(Outgoing { url, request, tls: self.credentials.tls.clone(), erasure_check: None })
     }
 }
 

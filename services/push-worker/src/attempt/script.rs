@@ -1,15 +1,22 @@
 //! Runs the script of a subscription on an event (L17).
 
-use crate::attempt::subscription::Definition;
-use crate::context::Context;
+use crate::attempt::subscription::PreparedSubscription;
 use crate::limits::script_queue::Reservation;
+use crate::metrics::Metrics;
 use hooks_core::event::Event;
 use hooks_http1::request_target;
-use hooks_outgoing::script::{Outcome, Run};
+use hooks_outgoing::script::{Error, Outcome, Run, Runner};
 use hooks_outgoing::{Draft, Script};
 use hooks_verify::mask::Secrets;
 use std::time::Duration;
 use url::Url;
+
+/// Runs scripts and measures them. Cheap to clone.
+#[derive(Debug, Clone)]
+pub struct Scripts {
+    pub runner: Runner,
+    pub metrics: Metrics,
+}
 
 /// Why there is no request to send.
 #[derive(Debug, thiserror::Error)]
@@ -27,35 +34,35 @@ pub enum NoRequest {
 
 /// Returns None if the subscription has no script. Waits at most `wait` for a turn.
 pub async fn run(
-    context: &Context,
-    definition: &Definition,
+    scripts: &Scripts,
+    subscription: &PreparedSubscription,
     event: &Event,
     wait: Duration,
     reservation: Option<Reservation>,
 ) -> Result<Option<Draft>, NoRequest> {
-    let Some(script) = &definition.settings.transform else { return Ok(None) };
+    let Some(script) = &subscription.settings.transform else { return Ok(None) };
     // Boxed, so that attempts without a script stay small.
-    Box::pin(transform(context, definition, script, event, wait, reservation)).await.map(Some)
+    Box::pin(transform(scripts, subscription, script, event, wait, reservation)).await.map(Some)
 }
 
 async fn transform(
-    context: &Context,
-    definition: &Definition,
+    scripts: &Scripts,
+    subscription: &PreparedSubscription,
     script: &str,
     event: &Event,
     wait: Duration,
     reservation: Option<Reservation>,
 ) -> Result<Draft, NoRequest> {
-    let shape = definition.shape.as_ref().map_err(unsendable)?;
-    let script = Script { runner: &context.scripts, key: &definition.id, text: script, wait };
+    let shape = subscription.shape.as_ref().map_err(unsendable)?;
+    let script = Script { runner: &scripts.runner, key: &subscription.id, text: script, wait };
     let draft = shape.draft(event).map_err(unsendable)?;
     let run = draft.transform(&shape.event(event), &shape.plan, script).await;
-    output(context, run, reservation, &shape.plan.url)
+    output(&scripts.metrics, run, reservation, &shape.plan.url)
 }
 
 /// Measures a run and returns its request.
 fn output(
-    context: &Context,
+    metrics: &Metrics,
     run: Run<Draft>,
     reservation: Option<Reservation>,
     url: &Url,
@@ -63,14 +70,14 @@ fn output(
     let result = match run.result {
         Ok(Outcome::Send(draft)) => Ok(*draft),
         Ok(Outcome::Cancel) => Err(NoRequest::Cancelled),
-        Err(hooks_outgoing::script::Error::Script(error)) => {
-            context.metrics.script_failures.inc();
+        Err(Error::Script(error)) => {
+            metrics.script_failures.inc();
             Err(NoRequest::Failed(without_url(&error.to_string(), url)))
         }
-        Err(hooks_outgoing::script::Error::NoTurn) => return Err(NoRequest::NoTurn),
-        Err(error @ hooks_outgoing::script::Error::Unavailable(_)) => return Err(unsendable(error)),
+        Err(Error::NoTurn) => return Err(NoRequest::NoTurn),
+        Err(error @ Error::Unavailable(_)) => return Err(unsendable(error)),
     };
-    context.metrics.script_seconds.observe(run.duration.as_secs_f64());
+    metrics.script_seconds.observe(run.duration.as_secs_f64());
     reservation.into_iter().for_each(|reservation| reservation.finish(run.duration));
     result
 }

@@ -1,18 +1,19 @@
 //! Sends a request to a checked address and reads the response.
 
-use crate::attempt::outgoing::Outgoing;
+use crate::attempt::erasure_check::ErasureCheck;
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use hooks_api::{ErrorKind, FieldError};
 use hooks_core::config::PushSettings;
 use hooks_core::service::StartError;
-use hooks_http1::{ConnectError, Connection, Connector, Proxy, Route};
+use hooks_http1::{ConnectError, Connection, Connector, Proxy, Request, Route, TlsClient};
 use std::io;
 use std::net::SocketAddr;
 use std::pin::pin;
 use std::time::Duration;
 use tokio::time::{Instant, sleep_until, timeout, timeout_at};
 use tokio_util::sync::CancellationToken;
+use url::Url;
 
 /// How much to read of a response body. If it is longer, the connection is not reused.
 const BODY_LIMIT: usize = 16 << 10;
@@ -39,7 +40,7 @@ pub enum SendError {
     /// The request could not be built.
     #[error("{}", .0.message)]
     Unsendable(FieldError),
-    /// The request was not written, because its clearance no longer holds.
+    /// The request was not written, because its erasure check did not pass.
     #[error("the event may have been erased")]
     Withheld,
 }
@@ -49,6 +50,21 @@ impl SendError {
     pub fn network(message: impl ToString) -> Self {
         Self::Network { kind: None, message: message.to_string() }
     }
+}
+
+/// A request ready to be sent.
+#[derive(Clone, derive_more::Debug)]
+pub struct Outgoing {
+    /// The destination. The target of the request can have another query, because some schemes sign there.
+    #[debug(skip)]
+    pub url: Url,
+    #[debug(skip)]
+    pub request: Request,
+    /// None uses the machine's authorities and no client certificate.
+    pub tls: Option<TlsClient>,
+    /// The sender checks it when it has a connection. None if the request contains no stored event.
+    #[debug(skip)]
+    pub erasure_check: Option<ErasureCheck>,
 }
 
 /// A response with the beginning of its body.
@@ -120,10 +136,10 @@ impl HttpSender {
                 connected = self.connect(&route) => connected?,
             },
         };
-        if let Some(clearance) = &outgoing.clearance {
+        if let Some(check) = &outgoing.erasure_check {
             tokio::select! {
                 biased;
-                holds = clearance.holds() => if !holds { return Err(SendError::Withheld) },
+                passes = check.passes() => if !passes { return Err(SendError::Withheld) },
                 _ = ended(deadline, cut) => return Err(SendError::Withheld),
             }
         }
@@ -237,7 +253,6 @@ mod tests {
     use super::*;
     use futures_util::FutureExt;
     use tokio::io::AsyncWriteExt;
-    use url::Url;
 
     #[tokio::test]
     async fn status_is_kept_when_the_body_is_cut_off() {

@@ -1,21 +1,21 @@
 //! What a subscription proves its identity with: headers, a password, an OAuth2 token or a client certificate.
 
+mod basic_auth;
 mod oauth2;
+mod token;
 mod token_cache;
 
-pub use token_cache::Token;
+pub use token::{Token, TokenError};
 
 use crate::attempt::config::WorkerConfig;
-use crate::context::Context;
-use base64::Engine;
-use base64::engine::general_purpose::STANDARD;
+use crate::attempt::network::Network;
+use basic_auth::basic;
 use hooks_api::FieldError;
 use hooks_api::push::encrypted::{BasicAuth, Headers, SecretText, Tls};
 use hooks_api::push::settings::Settings;
 use hooks_core::Secret;
 use hooks_http1::{Pem, PemError, TlsClient};
 use hooks_verify::mask::{self, Secrets};
-pub use oauth2::TokenError;
 use std::sync::Arc;
 use token_cache::TokenCache;
 use tokio::time::Instant;
@@ -60,13 +60,13 @@ impl Credentials {
     /// The token for the next request. None without `oauth2`.
     pub async fn token(
         &self,
-        context: &Context,
+        network: &Network,
         config: &WorkerConfig,
         deadline: Instant,
     ) -> Result<Option<Arc<Token>>, TokenError> {
         let Some((client, cache)) = &self.oauth2 else { return Ok(None) };
         // Boxed, so that the attempts of other subscriptions do not carry this future's state.
-        Box::pin(cache.get(client.request_token(context, config, deadline), deadline)).await.map(Some)
+        Box::pin(cache.get(client.request_token(network, config, deadline), deadline)).await.map(Some)
     }
 
     /// The headers for every request.
@@ -89,11 +89,6 @@ impl Credentials {
             [Some(&self.secrets), token.map(|token| &token.secrets)].into_iter().flatten(),
         )
     }
-}
-
-/// The value of `Authorization` for Basic authentication (RFC 7617).
-fn basic(username: &str, password: &str) -> String {
-    format!("Basic {}", STANDARD.encode(format!("{username}:{password}")))
 }
 
 fn pem(tls: &Tls) -> Pem<'_> {
