@@ -9,7 +9,7 @@ use std::time::Duration;
 /// An access token.
 #[derive(Debug)]
 pub struct Token {
-    pub(super) value: SecretText,
+    pub value: SecretText,
     pub(super) secrets: Secrets,
     pub(super) lifetime: Duration,
 }
