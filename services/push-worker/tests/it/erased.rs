@@ -1,6 +1,6 @@
 //! Conformance: erased events (services/push-worker/README.md, L19).
 
-use crate::attempt::credentials::{delivered, oauth2, subscribe};
+use crate::credentials::{delivered, oauth2, subscribe};
 use crate::rig::*;
 use crate::scripts::{start, with_script};
 use hooks_testkit::gate::Gate;
