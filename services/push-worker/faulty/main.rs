@@ -13,9 +13,8 @@ use hooks_core::service::{self, Addresses};
 use hooks_core::{Clock, Config};
 use hooks_http1::destination::Resolver;
 use hooks_push_worker::app;
+use hooks_push_worker::attempt::sender::{Outgoing, Response, SendError, Sender};
 use hooks_push_worker::dependencies::Dependencies;
-use hooks_push_worker::outgoing::Outgoing;
-use hooks_push_worker::sender::{Response, SendError, Sender};
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use time::OffsetDateTime;
@@ -23,7 +22,7 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 fn main() -> std::process::ExitCode {
-    hooks_transform::run_if_child();
+    hooks_outgoing::script::run_if_child();
     run_parent()
 }
 

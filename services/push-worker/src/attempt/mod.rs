@@ -1,0 +1,17 @@
+//! Runs one attempt of a claimed delivery. Begin with `deliver.rs`.
+
+pub mod backoff;
+pub mod config;
+pub mod credentials;
+pub mod deliver;
+pub mod erasure_check;
+pub mod job;
+pub mod network;
+pub mod outcome;
+pub mod outgoing;
+pub mod renewal;
+pub mod script;
+pub mod sender;
+mod span;
+pub mod subscription;
+pub mod test_requests;
