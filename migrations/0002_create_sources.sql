@@ -1,8 +1,8 @@
--- What ingest records about sources besides their events: settings, secrets, rejected requests and recovery.
+-- Sources, besides their events: settings, secrets, rejected requests and recovery.
 
 insert into hooks_relay.schema_versions (version, oldest_build) values (2, 2);
 
--- Every source that ingest has served. Its events keep their rules after it is removed from hooks.yaml.
+-- Every managed source, and every source that ingest has served. Its events keep their rules after it is removed.
 create table hooks_relay.sources (
     name text primary key,
     -- The last configured value. Null is forever.
@@ -18,8 +18,32 @@ create table hooks_relay.sources (
     renew_after jsonb not null default '{}',
     expect_every interval,
     -- When `expect_every` was set. A source without events is silent from then on.
-    expected_since timestamptz
+    expected_since timestamptz,
+
+    -- The definition of a managed source (ADR 24).
+    -- JSON, or null unless the source is managed. Secrets are bound to this text, and jsonb would reorder its keys.
+    verifier text,
+    -- The other keys, as in hooks.yaml, without secrets.
+    settings jsonb not null default '{}',
+    created_at timestamptz,
+    deleted_at timestamptz,
+    -- Changes with the verifier, the settings, the secrets and `deleted_at`. It is random, so that no value stands for
+    -- two definitions after a restore.
+    version uuid not null default gen_random_uuid(),
+    -- Why ingest cannot use this version.
+    problem text
 );
+-- Every claim of a push-worker reads the paused sources.
+create index paused_sources on hooks_relay.sources (name) where paused;
+
+-- Counts the changes of managed sources. Every change locks this row first, so revisions commit in order.
+create table hooks_relay.source_revision (
+    singleton bool primary key default true check (singleton),
+    revision bigint not null default 0,
+    -- Services compare this instead of the number, which a restore can take back.
+    change_id uuid not null default gen_random_uuid()
+);
+insert into hooks_relay.source_revision default values;
 
 -- The encrypted secrets of sources.
 create table hooks_relay.source_secrets (
@@ -31,12 +55,13 @@ create table hooks_relay.source_secrets (
     -- The renewable schemes with their secrets, while a subscription needs them (ADR 20).
     for_renewal bytea,
     -- When the ingest that wrote `for_renewal` read its configuration. An older one never replaces a newer one.
-    configured_at timestamptz not null default '-infinity'
+    configured_at timestamptz not null default '-infinity',
+    -- The secrets of a managed source, newest first, and when each expires. Null is never.
+    signing bytea[] not null default '{}',
+    signing_until timestamptz[] not null default '{}',
+    verify_token bytea,
+    constraint each_secret_has_an_expiry check (cardinality(signing) = cardinality(signing_until))
 );
-
-create view hooks_relay.captured_secrets as
-select source, captured as sealed, captured_at, renewable_until from hooks_relay.source_secrets
-where captured is not null;
 
 -- Providers' challenges that ingest has responded to, the newest 20 per source. They are not events.
 create table hooks_relay.handshakes (
@@ -133,14 +158,14 @@ create table hooks_relay.recoveries (
 create table hooks_relay.redelivery_requests (
     source text not null,
     -- The provider's ids of the delivery and of its failed attempt.
-    delivery_id text not null,
+    provider_id text not null,
     attempt text not null,
     delivered_at timestamptz not null,
     request_count int not null default 0,
     requested_at timestamptz,
     -- Whether the event is in the log now.
     arrived bool not null default false,
-    primary key (source, delivery_id)
+    primary key (source, provider_id)
 );
 create index redelivery_requests_open on hooks_relay.redelivery_requests (source, delivered_at)
     where not arrived and request_count < 3;
@@ -155,12 +180,3 @@ create table hooks_relay.outboxes (
     -- The last report without a problem.
     healthy_at timestamptz not null default now()
 );
-
--- What is wrong with each outbox that ingest knows or that is `configured`. Ingest reports every five seconds.
-create function hooks_relay.outbox_problems(configured text[]) returns table (name text, problem text)
-    language sql stable as $$
-    select name, case when o.seen_at > now() - interval '30 seconds' then o.problem
-        else 'ingest does not report on it: check that ingest runs with this outbox, and read its log' end
-    from hooks_relay.outboxes o
-    full join unnest(configured) as c (name) using (name)
-$$;

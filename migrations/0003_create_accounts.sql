@@ -49,40 +49,6 @@ create table hooks_relay.tokens (
 create index tokens_by_owner on hooks_relay.tokens (owner_id) where owner_id is not null;
 create index tokens_by_creator on hooks_relay.tokens (created_by) where owner_id is null;
 
--- What each token may do now: never more than its owner. Ingest, subscribe and the inspector all use this view. A token
--- that is revoked or expired, or whose owner is deactivated, has no row.
-create view hooks_relay.token_rights as
-select t.id, t.secret_hash, t.kind, t.last_used_at, r.is_admin,
-    -- The sources whose events it may read. Null is all.
-    case when r.is_admin then null
-        when t.kind = 'publish' then '{}'
-        when t.kind = 'pat' and u.id is not null and 'account' = any(t.scopes)
-            then case when u.role = 'member' then u.scopes end
-        else array(select s from unnest(t.scopes) s
-            where s not in ('admin', 'account') and (r.is_trusted or s = any(u.scopes)))
-    end as reads,
-    case when t.kind = 'publish' and r.is_trusted then t.scopes else '{}' end as publishes
-from hooks_relay.tokens t
-left join hooks_relay.users u on u.id = t.owner_id
-cross join lateral (select u.role is distinct from 'member' as is_trusted) owner_rights
-cross join lateral (select is_trusted, is_trusted and 'admin' = any(t.scopes) as is_admin) r
-where t.revoked_at is null and (t.expires_at is null or t.expires_at > now()) and u.deactivated_at is null;
-
--- Returns the sources to which a publish token may publish, or null. Ingest cannot read the tokens themselves.
-create function hooks_relay.publish_scopes(hash bytea) returns text[]
-    language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
-declare
-    found hooks_relay.token_rights;
-begin
-    select * into found from hooks_relay.token_rights where secret_hash = hash and kind = 'publish';
-    if found.last_used_at > now() - interval '1 minute' is not true then
-        update hooks_relay.tokens set last_used_at = now() where id = found.id;
-    end if;
-    return found.publishes;
-end
-$$;
-revoke execute on function hooks_relay.publish_scopes from public;
-
 -- Invites and pairings ------------------------------------------------------------------------------------------------
 
 create table hooks_relay.invites (
@@ -103,15 +69,6 @@ create table hooks_relay.invites (
     consumed_by uuid references hooks_relay.users (id),
     check ((consumed_at is null) = (consumed_by is null) or bootstrap)
 );
-
--- An invite ends when it expires, or when its creator is no longer an administrator.
-create function hooks_relay.invite_has_ended(invite hooks_relay.invites) returns bool language sql stable as $$
-    select invite.expires_at <= now()
-        or exists (select from hooks_relay.users
-            where id = invite.created_by and (role <> 'admin' or deactivated_at is not null))
-        or invite.created_by_token is not null
-            and not exists (select from hooks_relay.token_rights where id = invite.created_by_token and is_admin)
-$$;
 
 -- Requests of `hooksctl login`. The token is created when hooksctl fetches it, so that none is stored in plain text.
 create table hooks_relay.pairings (
@@ -148,7 +105,6 @@ create table hooks_relay.audit (
     request_id text
 );
 create index audit_by_subject on hooks_relay.audit (subject, id desc);
-create index audit_by_user on hooks_relay.audit (user_id, id desc) where user_id is not null;
 create index audit_by_action on hooks_relay.audit (action, id desc);
 
 -- State that all inspectors share -------------------------------------------------------------------------------------
@@ -172,16 +128,17 @@ create table hooks_relay.idempotency_keys (
 
 -- The search index: which terms are in which events. Each block of 1,024 events of a source has one row for each of 64
 -- slices of the terms. The newest events are in pieces (slice -1) until their block is complete.
+-- The table is large and loses rows all the time, so vacuum should not wait until a fifth of it is dead.
 create table hooks_relay.search_terms (
     source text not null,
     slice smallint not null,
     -- Every event up to this one is indexed.
     last_sequence bigint not null,
     terms bytea not null,
-    -- The version of the encoding of `terms`.
-    format smallint not null,
+    -- The version of the encoding of `terms`. Readers do not check it, so another encoding needs a new table.
+    format smallint not null constraint search_terms_format check (format = 3),
     primary key (source, slice, last_sequence)
-);
+) with (autovacuum_vacuum_scale_factor = 0.02, toast.autovacuum_vacuum_scale_factor = 0.02);
 
 -- One value per minute and series, for charts.
 create table hooks_relay.samples (

@@ -1,12 +1,7 @@
--- Least privilege: one role per service. `hooksctl migrate` runs this file as the owner after the migrations.
+-- Least privilege: one role per service. `hooksctl migrate` runs this file as the owner, after the repeatable files.
 -- It fills in the installation's role prefix, `hooks` by default. Only these roles may use the schema.
 -- Only ingest and push-workers use partitions of `events` by their names; others use the parent table.
-
--- Deleting a grant from this file does not take it back. Earlier builds granted these. The file runs as one transaction,
--- so a service never lacks what is granted again below.
-revoke select on hooks_relay.tokens, hooks_relay.push_subscriptions, hooks_relay.subscription_cursors, hooks_relay.attempts
-    from PREFIX_subscribe;
-revoke update on hooks_relay.system_notices from PREFIX_push_worker;
+-- Deleting a grant from this file does not take it back: once it is released, also add a `revoke`.
 
 grant usage on schema hooks_relay to PREFIX_ingest, PREFIX_subscribe, PREFIX_push_worker, PREFIX_inspector, PREFIX_reports;
 grant select on hooks_relay.schema_versions, hooks_relay.source_heads, hooks_relay.event_days,
@@ -103,7 +98,7 @@ grant select, insert on hooks_relay.samples to PREFIX_inspector;
 
 -- Reports: no column that can contain a credential or a payload.
 grant select on hooks_relay.source_heads, hooks_relay.event_days, hooks_relay.samples to PREFIX_reports;
-grant select (source, sequence, received_at, event_id, delivery_id, event_type, provider_timestamp, method, remote_addr,
+grant select (source, sequence, received_at, event_id, provider_id, event_type, provider_timestamp, method, remote_addr,
     erased_at) on hooks_relay.events
     to PREFIX_reports;
 grant select (source, at, verdict, status, body_bytes) on hooks_relay.rejected_requests to PREFIX_reports;

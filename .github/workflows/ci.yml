@@ -32,7 +32,7 @@ jobs:
     steps:
       - uses: actions/checkout@v4
         with:
-          # The upgrade scenario builds an earlier commit.
+          # The upgrade scenario builds the last release.
           fetch-depth: 0
       - uses: Swatinem/rust-cache@v2
         with:

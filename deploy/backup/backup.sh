@@ -13,12 +13,10 @@ select format('create role %I %s;', rolname, case when rolcanlogin then 'login' 
 from pg_roles
 where not rolsuper and rolname !~ '^pg_' and oid in (
     select refobjid from pg_shdepend where dbid = (select oid from pg_database where datname = current_database()));
--- Before its conversion, a database has the tables in `public`, where their owner needs the right to create.
 select format('grant %I to current_user;', r.rolname)
-    || case when t.schemaname = 'public' then format(' grant create on schema public to %I;', r.rolname) else '' end
 from pg_tables t
 join pg_roles r on r.rolname = t.tableowner
-where not r.rolcanlogin and t.tablename = 'source_heads' and t.schemaname in ('hooks_relay', 'public');
+where not r.rolcanlogin and t.tablename = 'source_heads' and t.schemaname = 'hooks_relay';
 SQL
 pg_dump --format custom --file "$into/hooks.dump" "$database"
 # Check that the dump is readable.

@@ -34,7 +34,7 @@ pub async fn run(options: &Options) {
         None => {
             let relay = &relays[""];
             let meter = relay.meter(&[]).await;
-            let sql = "select sequence, received_at, event_id, delivery_id, event_type, method, target, headers, body, \
+            let sql = "select sequence, received_at, event_id, provider_id, event_type, method, target, headers, body, \
                 body_sha256 from events where source = 's0' order by sequence";
             let rows = relay.client.query_raw(sql, [0; 0]).await.expect("the events");
             pin_mut!(rows);

@@ -49,12 +49,12 @@ pub const SIXTEEN_CONNECTIONS: Shape = shape(16, 1, 1);
 /// A provider that sends some events twice.
 const RETRIED: Shape = Shape { duplicates: 5, ..ONE_SOURCE };
 
-const INSERT: &str = "insert into events (source, sequence, received_at, event_id, dedupe_key, delivery_id, \
+const INSERT: &str = "insert into events (source, sequence, received_at, event_id, dedupe_key, provider_id, \
     event_type, provider_timestamp, method, target, headers, exact, remote_addr, body, body_sha256) \
-    select 'baseline', sequence, now(), event_id, dedupe_key, delivery_id, 'deploy_ended', now(), 'POST', \
+    select 'baseline', sequence, now(), event_id, dedupe_key, provider_id, 'deploy_ended', now(), 'POST', \
     '/ingest/baseline', headers, true, '127.0.0.1', body, sha \
     from unnest($1::bigint[], $2::text[], $3::bytea[], $4::text[], $5::bytea[], $6::bytea[], $7::bytea[]) \
-    as rows(sequence, event_id, dedupe_key, delivery_id, headers, body, sha)";
+    as rows(sequence, event_id, dedupe_key, provider_id, headers, body, sha)";
 
 impl fmt::Display for Shape {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

@@ -10,7 +10,7 @@ use std::time::Duration;
 /// Checks that every accepted event is stored exactly once.
 pub async fn holds_every_accepted(stack: &Stack, prefix: &str, outcome: &Outcome) {
     let sql =
-        format!("select delivery_id from events where source = 'demo' and delivery_id like '{prefix}-%'");
+        format!("select provider_id from events where source = 'demo' and provider_id like '{prefix}-%'");
     let rows = stack.psql(&sql).await;
     let mut stored: BTreeMap<&str, usize> = BTreeMap::new();
     for id in rows.lines() {

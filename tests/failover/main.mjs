@@ -37,7 +37,7 @@ function statuses(requests) {
 
 /** The stored events of a source. */
 async function events(node, source) {
-  const rows = await node.sql(`select json_build_object('id', delivery_id, 'type', event_type, 'body', convert_from(body, 'UTF8'),
+  const rows = await node.sql(`select json_build_object('id', provider_id, 'type', event_type, 'body', convert_from(body, 'UTF8'),
     'storedAt', extract(epoch from received_at) * 1000) from hooks_relay.events where source = '${source}' order by sequence`);
   return rows.map((row) => JSON.parse(row));
 }

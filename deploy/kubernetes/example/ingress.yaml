@@ -9,7 +9,7 @@ metadata:
     nginx.ingress.kubernetes.io/proxy-body-size: "0"
     # Must be longer than the keepalive interval of streams (15 s).
     nginx.ingress.kubernetes.io/proxy-read-timeout: "60"
-    # The proxy must not resend webhooks. Providers retry by themselves, with the same delivery id.
+    # The proxy must not resend webhooks. Providers retry by themselves, with the same id.
     nginx.ingress.kubernetes.io/proxy-next-upstream: "off"
 spec:
   ingressClassName: nginx

@@ -21,7 +21,7 @@ pub struct NewEvent {
     pub dedupe_key: [u8; 32],
     /// For how many seconds an event with the same key is a duplicate; 0 if deduplication is off.
     pub window_seconds: i64,
-    pub delivery_id: Option<String>,
+    pub provider_id: Option<String>,
     pub event_type: Option<String>,
     pub provider_timestamp: Option<OffsetDateTime>,
     /// See [`hooks_verify::Verified::scheme`].
@@ -39,7 +39,7 @@ pub struct NewEvent {
 impl NewEvent {
     /// Approximate size in a batch or in memory, in bytes.
     pub fn size(&self) -> usize {
-        let texts = [&self.delivery_id, &self.event_type].into_iter().flatten().map(String::len);
+        let texts = [&self.provider_id, &self.event_type].into_iter().flatten().map(String::len);
         self.body.len() + self.headers.len() + self.target.len() + texts.sum::<usize>() + OVERHEAD_BYTES
     }
 
@@ -53,7 +53,7 @@ impl NewEvent {
             dedupe_key: Sha256::digest(&event_id).into(),
             event_id,
             window_seconds: 0,
-            delivery_id: None,
+            provider_id: None,
             event_type: None,
             provider_timestamp: None,
             verified_scheme: None,

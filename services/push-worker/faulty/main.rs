@@ -3,7 +3,7 @@
 //! * `abort`: the process aborts when it sends a body that contains `poison`.
 //! * `panic`: the sender panics on such a body.
 //! * `unsent`: names that end in `.slow` never resolve.
-//! * `old`: the worker uses the first claim protocol, which knows no filters.
+//! * `old`: the worker uses an older claim protocol than the database.
 //! * `ahead`, `behind`: the clock is wrong by five minutes.
 
 use futures_util::future::BoxFuture;
@@ -49,7 +49,7 @@ fn faulty(dependencies: Dependencies) -> Dependencies {
             }
         }
         "unsent" => Dependencies { resolver: Arc::new(Slow(dependencies.resolver.clone())), ..dependencies },
-        "old" => Dependencies { protocol: 1, ..dependencies },
+        "old" => Dependencies { protocol: 0, ..dependencies },
         "ahead" => {
             Dependencies { clock: Clock::fixed(OffsetDateTime::now_utc() + minutes).0, ..dependencies }
         }

@@ -24,7 +24,7 @@ pub struct EventQuery {
     /// Only events of this type.
     #[serde(rename = "type")]
     pub event_type: Option<String>,
-    /// Only the event with this id, either the provider's delivery id or the event id.
+    /// Only the event with this id, either the provider's id or the event id.
     pub delivery_id: Option<String>,
     /// Only events whose push deliveries are in this state.
     #[param(inline)]
@@ -93,7 +93,7 @@ pub struct LiveEventQuery {
     /// Only events of this type.
     #[serde(rename = "type")]
     pub event_type: Option<String>,
-    /// Only the event with this id, either the provider's delivery id or the event id.
+    /// Only the event with this id, either the provider's id or the event id.
     pub delivery_id: Option<String>,
     /// Received at or after this time (RFC 3339).
     #[param(inline)]
@@ -127,7 +127,7 @@ pub struct EventSummary {
     /// Number of the event within its source. Later events have higher numbers; numbers may be skipped.
     pub sequence: i64,
     pub event_id: String,
-    /// The provider's delivery id, or `event_id` if there is none.
+    /// The provider's id, or `event_id` if there is none.
     pub delivery_id: String,
     pub event_type: Option<String>,
     pub received_at: Timestamp,
@@ -207,7 +207,7 @@ pub struct EventDetail {
     /// Number of the event within its source. Later events have higher numbers; numbers may be skipped.
     pub sequence: i64,
     pub event_id: String,
-    /// The provider's delivery id, or `event_id` if there is none.
+    /// The provider's id, or `event_id` if there is none.
     pub delivery_id: String,
     pub event_type: Option<String>,
     pub received_at: Timestamp,

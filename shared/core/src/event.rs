@@ -51,7 +51,7 @@ impl FromRow for Event {
             sequence: row.try_get("sequence")?,
             received_at: row.try_get("received_at")?,
             event_id: row.try_get("event_id")?,
-            provider_id: row.try_get("delivery_id")?,
+            provider_id: row.try_get("provider_id")?,
             event_type: row.try_get("event_type")?,
             provider_timestamp: row.try_get("provider_timestamp")?,
             method: row.try_get("method")?,

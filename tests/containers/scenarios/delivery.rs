@@ -56,7 +56,7 @@ pub async fn everything_is_delivered_while_push_workers_are_killed() {
     ledger::until_delivered(&stack, EVENTS + 600, 60 * SECOND).await;
     let waited = "select coalesce(max(extract(epoch from a.started_at - d.created_at)), 0) < 6 + 3 from attempts a \
                   join deliveries d on d.id = a.delivery_id join events e using (source, sequence) \
-                  where a.number = 1 and e.delivery_id like 'fewer-%'";
+                  where a.number = 1 and e.provider_id like 'fewer-%'";
     assert_eq!(stack.psql(waited).await, "t", "a delivery waited longer than a lease");
     ledger::push_balances(&stack, EVENTS + 600, KILLS * IN_FLIGHT as usize).await;
 }

@@ -130,7 +130,7 @@ pub async fn numbers_and_deliveries_continue_after_a_restore() {
         ledger::holds_every_accepted(&stack, server, &new).await;
         ledger::until_delivered(&stack, 170, 60 * SECOND).await;
         let reused = format!(
-            "select count(*) from events where source = 'demo' and delivery_id like '{server}-%' and sequence <= 180"
+            "select count(*) from events where source = 'demo' and provider_id like '{server}-%' and sequence <= 180"
         );
         assert_eq!(
             stack.psql(&reused).await,

@@ -116,7 +116,7 @@ pub async fn failover_behind_pgbouncer_reuses_no_sequence_number() {
     let stack = stack.database_is("standby");
     ledger::holds_every_accepted(&stack, "kept", &kept).await;
     ledger::holds_every_accepted(&stack, "after", &after).await;
-    let numbers = "select min(sequence) > 1000040, max(sequence) - min(sequence) from events where delivery_id like 'after-%'";
+    let numbers = "select min(sequence) > 1000040, max(sequence) - min(sequence) from events where provider_id like 'after-%'";
     assert_eq!(stack.psql(numbers).await, "t|39");
 }
 

@@ -9,10 +9,17 @@ use hooks_testkit::sse::Stream;
 use std::time::Duration;
 
 const SECOND: Duration = Duration::from_secs(1);
-/// The image tag of the last release, or else build, before the newest migration. `.ci/containers` builds it.
+/// The image tag of the last release, or of the current build if there is none. `.ci/containers` builds it.
 const PREVIOUS: &str = "previous";
 /// In the documented order of an upgrade (shared/docs/guides/upgrade.md).
 const SERVICES: [&str; 4] = ["ingest", "subscribe", "inspector", "push-worker"];
+/// A migration as migrations/README.md asks for, because a build may have no new one. psql runs it in one transaction.
+const MIGRATION: &str = "
+    insert into hooks_relay.schema_versions (version, oldest_build, completed_at)
+    select version + 1, oldest_build, now() from hooks_relay.schema_versions order by version desc limit 1;
+    select hooks_relay.lock_for_migration('hooks_relay.deliveries', 'hooks_relay.events');
+    alter table hooks_relay.deliveries add added_later bool not null default false;
+    alter table hooks_relay.events add added_later timestamptz";
 
 /// Upgrades the stack under load in the documented order: first `migrate`, then each service. The previous build
 /// must keep working with the new schema.
@@ -33,11 +40,14 @@ pub async fn upgrade_under_load_loses_nothing() {
         old_containers.push(stack.container(service).await);
     }
     let stack = stack.set("HOOKS_TAG", &now);
-    stack.hooksctl(&["migrate"]).await;
+    // As if every repeatable file had changed.
+    stack.psql("delete from hooks_relay.repeatable_files").await;
+    let applied = stack.hooksctl(&["migrate"]).await;
+    assert!(applied.contains("applied repeatable/push.sql"), "{applied}");
+    stack.psql(MIGRATION).await;
     let new_schema = schema(&stack).await;
     say(format_args!("from schema {old_schema} to {new_schema}"));
-    let same = std::env::var_os("HOOKS_UPGRADE_SAME_SCHEMA").is_some();
-    assert!(new_schema > old_schema || same, "there is no migration between the two builds");
+    assert!(new_schema > old_schema, "no migration has run");
     let newest = stack.psql("select last_sequence from source_heads where source = 'demo'").await;
     running.wait_accepted(200).await;
     let delivers =

@@ -165,7 +165,7 @@ impl Client {
 /// of accepted events.
 pub async fn assert_accounts_agree(db: &TestDb, sent: &[Sent]) -> usize {
     let rows = db
-        .query("select source, delivery_id, sequence from events where source <> 'hooks.system'", &[])
+        .query("select source, provider_id, sequence from events where source <> 'hooks.system'", &[])
         .await;
     let mut stored: BTreeMap<(String, String), Vec<i64>> = BTreeMap::new();
     for row in &rows {

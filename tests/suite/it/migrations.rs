@@ -1,5 +1,6 @@
 //! Every migration is safe beside the previous release (migrations/README.md).
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use hooks_testkit::db::TestDb;
@@ -9,37 +10,64 @@ use sha2::{Digest as _, Sha256};
 const FOLDER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../migrations");
 const RELEASED: &str = include_str!("../../../migrations/released.txt");
 
-/// A numbered file of `migrations/`.
-pub struct Migration {
-    pub version: i32,
-    /// Such as `0001_create_log.sql`.
-    pub file: String,
+/// A file of `migrations/`: a numbered migration, or a repeatable file.
+pub struct SqlFile {
+    /// Such as `0001_create_log.sql` or `repeatable/log.sql`.
+    pub path: String,
     pub sql: String,
 }
 
-impl Migration {
+impl SqlFile {
+    fn version(&self) -> Option<i32> {
+        version_of(&self.path)
+    }
+
     /// Its line in `released.txt`, without the release.
     fn fingerprint(&self) -> String {
-        format!("{} {}", hex::encode(Sha256::digest(&self.sql)), self.file)
+        format!("{} {}", hex::encode(Sha256::digest(&self.sql)), self.path)
     }
 
     fn oldest_build(&self) -> Option<i32> {
-        let row = format!("hooks_relay.schema_versions (version, oldest_build) values ({}, ", self.version);
+        let row =
+            format!("hooks_relay.schema_versions (version, oldest_build) values ({}, ", self.version()?);
         self.sql.split_once(&row)?.1.split_once(')')?.0.parse().ok()
+    }
+
+    /// The kind and the name of everything that it creates, such as `("view", "hooks_relay.token_rights")`. A trigger's
+    /// name includes its table.
+    pub fn objects(&self) -> Vec<(&str, String)> {
+        let code = self.sql.lines().filter(|line| !line.trim_start().starts_with("--"));
+        let words = code.flat_map(|line| line.split([' ', '(', '\'', ';']));
+        let is_filler = |word: &&str| ["", "or", "replace", "unique", "if", "not", "exists"].contains(word);
+        let words: Vec<&str> = words.filter(|word| !is_filler(word)).collect();
+        let objects = words.split(|word| *word == "create").skip(1).filter_map(|statement| match statement {
+            ["trigger", name, rest @ ..] => {
+                Some(("trigger", format!("{name} on {}", rest.iter().find(|word| word.contains('.'))?)))
+            }
+            [kind, name, ..] if !name.contains('%') => Some((*kind, (*name).to_owned())),
+            _ => None,
+        });
+        objects.collect()
     }
 }
 
-/// All migrations, oldest first.
-pub fn all() -> Vec<Migration> {
-    let entries = std::fs::read_dir(FOLDER).expect("the folder").flatten();
-    let numbered = entries.filter_map(|entry| {
-        let file = entry.file_name().into_string().ok()?;
-        let version = file.split_once('_')?.0.parse().ok()?;
-        Some(Migration { version, file, sql: std::fs::read_to_string(entry.path()).expect("a migration") })
-    });
-    let mut migrations: Vec<_> = numbered.collect();
-    migrations.sort_by_key(|migration| migration.version);
-    migrations
+fn version_of(path: &str) -> Option<i32> {
+    path.split_once('_')?.0.parse().ok()
+}
+
+/// All files: the migrations, oldest first, and then the repeatable ones.
+pub fn all() -> Vec<SqlFile> {
+    let mut files = Vec::new();
+    for folder in ["", "repeatable/"] {
+        for entry in std::fs::read_dir(format!("{FOLDER}/{folder}")).expect("the folder").flatten() {
+            let path = format!("{folder}{}", entry.file_name().display());
+            if path.ends_with(".sql") {
+                files.push(SqlFile { path, sql: std::fs::read_to_string(entry.path()).expect("a file") });
+            }
+        }
+    }
+    files.sort_by(|a, b| a.path.cmp(&b.path));
+    files
 }
 
 /// The release and the fingerprint of each line of `released.txt`.
@@ -48,9 +76,38 @@ fn parse(released: &str) -> Vec<(&str, &str)> {
     lines.map(|line| line.split_once(' ').expect("a release, a checksum and a file")).collect()
 }
 
-/// Returns the first rule that the migrations break.
-fn check(migrations: &[Migration], released: &str) -> Result<(), String> {
-    let released = parse(released);
+fn path_of(fingerprint: &str) -> &str {
+    fingerprint.split_once(' ').expect("a checksum and a file").1
+}
+
+/// The files that are new or have changed since the last release.
+fn unreleased<'a>(files: &'a [SqlFile], released: &str) -> Vec<&'a SqlFile> {
+    let latest: BTreeMap<_, _> = parse(released).into_iter().map(|(_, line)| (path_of(line), line)).collect();
+    files.iter().filter(|file| latest.get(file.path.as_str()) != Some(&file.fingerprint().as_str())).collect()
+}
+
+/// Returns the first rule that the files break.
+fn check(files: &[SqlFile], released: &str) -> Result<(), String> {
+    check_migrations(files, released)?;
+    // Readiness, and the check for a newer database, compare only numbers.
+    let needs_migration = |path: &str| Err(format!("{path} has changed: add a migration, even an empty one"));
+    let lines = parse(released);
+    for release in lines.chunk_by(|a, b| a.0 == b.0) {
+        if release.iter().all(|(_, line)| version_of(path_of(line)).is_none()) {
+            return needs_migration(path_of(release[0].1));
+        }
+    }
+    // Migrations come first.
+    match unreleased(files, released).first() {
+        Some(file) if file.version().is_none() => needs_migration(&file.path),
+        _ => Ok(()),
+    }
+}
+
+fn check_migrations(files: &[SqlFile], released: &str) -> Result<(), String> {
+    let migrations: Vec<_> = files.iter().filter(|file| file.version().is_some()).collect();
+    let mut released = parse(released);
+    released.retain(|(_, line)| version_of(path_of(line)).is_some());
     for (index, (release, fingerprint)) in released.iter().enumerate() {
         if migrations.get(index).is_none_or(|migration| migration.fingerprint() != *fingerprint) {
             return Err(format!("{fingerprint} is part of {release}: restore it, and add a new migration"));
@@ -58,7 +115,7 @@ fn check(migrations: &[Migration], released: &str) -> Result<(), String> {
     }
     let mut lowest = 0;
     for (index, migration) in migrations.iter().enumerate() {
-        let file = &migration.file;
+        let file = &migration.path;
         let oldest = migration.oldest_build().ok_or(format!("{file} inserts no row into schema_versions"))?;
         // Services read only the newest row.
         if oldest < lowest {
@@ -68,7 +125,7 @@ fn check(migrations: &[Migration], released: &str) -> Result<(), String> {
         let own_release = released.get(index).map(|(release, _)| release);
         let previous = released.iter().take(index).rposition(|(release, _)| Some(release) != own_release);
         let Some(previous) = previous else { continue };
-        let (release, schema) = (released[previous].0, migrations[previous].version);
+        let (release, schema) = (released[previous].0, migrations[previous].version().unwrap_or(0));
         if oldest > schema {
             return Err(format!("{file} must keep {release} working: oldest_build can be at most {schema}"));
         }
@@ -81,41 +138,92 @@ fn released_migrations_are_unchanged_and_later_ones_keep_the_previous_release_wo
     assert_eq!(check(&all(), RELEASED), Ok(()));
 }
 
+/// What a release of `files` appends to `released.txt`.
+fn release_lines(release: &str, files: &[SqlFile], released: &str) -> String {
+    unreleased(files, released).iter().map(|file| format!("{release} {}\n", file.fingerprint())).collect()
+}
+
 /// The changelog's first section names a version when that is about to be tagged.
 #[test]
 fn release_lists_all_its_migrations() {
     let changelog = include_str!("../../../.github/CHANGELOG.md");
     let heading = changelog.lines().find_map(|line| line.strip_prefix("## ")).expect("a section");
     let release = env!("CARGO_PKG_VERSION");
-    let unlisted = all().into_iter().skip(parse(RELEASED).len());
-    let lines: String =
-        unlisted.map(|migration| format!("{release} {}\n", migration.fingerprint())).collect();
+    let lines = release_lines(release, &all(), RELEASED);
     assert!(
         lines.is_empty() || heading == "Unreleased",
         "begin the changelog with `## Unreleased`. To release {release}, append to migrations/released.txt:\n{lines}"
     );
 }
 
+fn migrations(oldest_builds: &[i32]) -> Vec<SqlFile> {
+    let migration = |(oldest, version): (&i32, i32)| {
+        let sql = format!("hooks_relay.schema_versions (version, oldest_build) values ({version}, {oldest})");
+        SqlFile { path: format!("{version}_x.sql"), sql }
+    };
+    oldest_builds.iter().zip(1..).map(migration).collect()
+}
+
+#[test]
+fn released_repeatable_file_changes_only_with_a_new_migration() {
+    let files = |oldest_builds: &[i32], sql: &str| {
+        let mut files = migrations(oldest_builds);
+        files.push(SqlFile { path: "repeatable/log.sql".to_owned(), sql: sql.to_owned() });
+        files
+    };
+    let first = release_lines("a", &files(&[1], "old"), "");
+    let missing = Err("repeatable/log.sql has changed: add a migration, even an empty one".to_owned());
+    for (files, expected) in
+        [(files(&[1], "old"), Ok(())), (files(&[1], "new"), missing), (files(&[1, 1], "new"), Ok(()))]
+    {
+        assert_eq!(check(&files, &first), expected);
+        let second = first.clone() + &release_lines("b", &files, &first);
+        assert_eq!(check(&files, &second), expected, "after its release");
+    }
+}
+
+#[tokio::test]
+async fn every_object_is_defined_once_and_in_the_right_kind_of_file() {
+    let (files, mut homes) = (all(), BTreeMap::new());
+    // The outbox has its own schema, and its functions are overloaded.
+    for file in files.iter().filter(|file| file.path != "outbox.sql") {
+        for (kind, name) in file.objects() {
+            let is_repeatable = ["function", "view", "trigger"].contains(&kind);
+            assert_eq!(
+                file.version().is_none(),
+                is_repeatable,
+                "{kind} {name} does not belong in {}",
+                file.path
+            );
+            let other = homes.insert((kind, name.clone()), &file.path);
+            assert_eq!(other, None, "{kind} {name} is defined again in {}", file.path);
+        }
+    }
+    // Also shows that `objects` overlooks nothing, and that a migration has dropped what the files no longer define.
+    let catalog = "select 'function', 'hooks_relay.' || proname from pg_proc where pronamespace = 'hooks_relay'::regnamespace
+        union all select 'view', 'hooks_relay.' || viewname from pg_views where schemaname = 'hooks_relay'
+        union all select 'trigger', tgname || ' on hooks_relay.' || relname
+            from pg_trigger join pg_class c on c.oid = tgrelid
+            where relnamespace = 'hooks_relay'::regnamespace and not tgisinternal";
+    let rows = TestDb::create().await.query(catalog, &[]).await;
+    let mut found: Vec<(&str, String)> = rows.iter().map(|row| (row.get(0), row.get(1))).collect();
+    found.sort();
+    homes.retain(|_, path| version_of(path).is_none());
+    assert_eq!(found, homes.into_keys().collect::<Vec<_>>());
+}
+
 #[test]
 fn unsafe_migrations_are_found() {
-    let migrations = |oldest_builds: &[i32]| -> Vec<Migration> {
-        let migration = |(oldest, version): (&i32, i32)| {
-            let sql =
-                format!("hooks_relay.schema_versions (version, oldest_build) values ({version}, {oldest})");
-            Migration { version, file: format!("{version}.sql"), sql }
-        };
-        oldest_builds.iter().zip(1..).map(migration).collect()
-    };
-    let released = |migrations: &[Migration], releases: &[&str]| -> String {
+    let released = |migrations: &[SqlFile], releases: &[&str]| -> String {
         let lines = releases.iter().zip(migrations);
         lines.map(|(release, migration)| format!("{release} {}\n", migration.fingerprint())).collect()
     };
     for (oldest_builds, releases, expected) in [
         (&[1, 2, 2, 2][..], &["a", "a"][..], None),
         (&[1, 2, 2, 3], &["a", "a", "b"], None),
-        (&[1, 2, 2, 3], &["a", "a"], Some("4.sql must keep a working")),
-        (&[1, 2, 2, 3], &["a", "a", "b", "b"], Some("4.sql must keep a working")),
-        (&[1, 2, 1], &["a", "a"], Some("3.sql lowers")),
+        (&[1, 2, 2, 3], &["a", "a"], Some("4_x.sql must keep a working")),
+        (&[1, 2, 2, 3], &["a", "a", "b", "b"], Some("4_x.sql must keep a working")),
+        (&[1, 2, 1], &["a", "a"], Some("3_x.sql lowers")),
     ] {
         let migrations = migrations(oldest_builds);
         let error = check(&migrations, &released(&migrations, releases)).err();
@@ -124,7 +232,7 @@ fn unsafe_migrations_are_found() {
     }
     let list = released(&migrations(&[1, 2]), &["a", "a"]);
     for changed in [migrations(&[1, 1]), migrations(&[1])] {
-        assert!(check(&changed, &list).is_err_and(|error| error.contains("2.sql is part of a")));
+        assert!(check(&changed, &list).is_err_and(|error| error.contains("2_x.sql is part of a")));
     }
 }
 

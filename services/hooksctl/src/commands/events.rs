@@ -61,9 +61,9 @@ pub struct ListArgs {
     /// Received before then: RFC 3339, or 2h
     #[arg(long, value_parser = parse_timestamp, value_name = "TIME")]
     until: Option<Timestamp>,
-    /// Only with this delivery id of the provider
+    /// Only with this provider's id
     #[arg(long, value_name = "ID")]
-    delivery_id: Option<String>,
+    provider_id: Option<String>,
     /// Only of this type
     #[arg(long = "type", value_name = "TYPE")]
     event_type: Option<String>,
@@ -123,7 +123,7 @@ async fn list_stored(global: &Global, args: &ListArgs, search: Option<String>) -
         before: args.before,
         from: args.from,
         until: args.until,
-        delivery_id: args.delivery_id.clone(),
+        delivery_id: args.provider_id.clone(),
         event_type: args.event_type.clone(),
         filter: None,
         q: search,
@@ -163,7 +163,7 @@ async fn search_index(
 ) -> Option<(Vec<EventSummary>, bool)> {
     let needs_scan = args.asc
         || args.after.or(args.before).is_some()
-        || args.delivery_id.is_some()
+        || args.provider_id.is_some()
         || args.event_type.is_some();
     // The default inspector may belong to another relay than the given server.
     if needs_scan || global.server.is_some() && global.inspector.is_none() {
@@ -185,7 +185,7 @@ fn empty_message(args: &ListArgs, search: Option<&str>) -> String {
     let source = &args.source;
     let filtered = args.after.or(args.before).is_some()
         || args.from.or(args.until).is_some()
-        || args.delivery_id.is_some()
+        || args.provider_id.is_some()
         || args.event_type.is_some();
     if let Some(search) = search {
         let list = |search: &str| format!("hooksctl events list {} {search}", quoted(source));
@@ -213,7 +213,7 @@ const COLUMNS: [Column; 5] = [
     Column::left("Type"),
     Column::right("Size"),
     Column::left("Received"),
-    Column::left("Delivery id"),
+    Column::left("Provider's id"),
 ];
 
 fn cells(source: &str, event: &EventSummary) -> Vec<String> {
@@ -262,7 +262,7 @@ async fn show_text(
     facts(&[
         ("Received", time(stored.received_at)),
         ("Request", printable(&format!("{} {}", stored.method, stored.path))),
-        ("Delivery id", printable(&stored.delivery_id)),
+        ("Provider's id", printable(&stored.delivery_id)),
         ("Event id", printable(&stored.event_id)),
         ("Body", size(message.body_bytes())),
         ("SHA-256", printable(&stored.body_sha256)),

@@ -1,12 +1,14 @@
 //! The embedded migrations.
 
-use super::conversion::{self, BASELINE_MIGRATIONS};
+use super::repeatable::{self, DEFINITIONS, HELPERS};
 use super::roles::{Choice, Passwords, Roles, password_variable};
 use crate::error::CommandError;
 use anyhow::{Context, Result, bail};
 use hooks_core::ExposeSecret as _;
 use hooks_core::Secret;
-use hooks_core::db::{Connection, describe, transaction};
+use hooks_core::db::{
+    Connection, EARLIER_BUILD, SCHEMA_VERSION, SchemaState, check_schema, describe, transaction,
+};
 use hooks_core::secret_file;
 use refinery_core::{Migration, Runner};
 
@@ -49,15 +51,8 @@ async fn migrate_locked(
     choice: &Choice,
     passwords: Passwords<'_>,
 ) -> Result<MigrationReport> {
-    let is_installed = has_table(connection, "schema_versions").await?;
-    let has_former_schema = conversion::has_former_schema(connection).await?;
-    let must_convert = has_former_schema && !is_installed;
-    check_server(connection, is_installed || has_former_schema).await?;
-    if must_convert {
-        conversion::check(connection).await?;
-    }
-    let roles =
-        Roles::choose(connection, choice, if must_convert { "public" } else { "hooks_relay" }).await?;
+    check_server(connection).await?;
+    let roles = Roles::choose(connection, choice).await?;
     check_rights(connection).await?;
     let warnings = match &roles {
         Some(roles) => roles.create(connection, passwords).await?,
@@ -66,24 +61,7 @@ async fn migrate_locked(
     };
     let mut report = MigrationReport { warnings, applied: Vec::new() };
     let owner = roles.as_ref().map_or_else(|| "current_user".to_owned(), |roles| roles.name("owner"));
-    if must_convert {
-        let migrations = all()?;
-        let converting = async {
-            create_relay_schema(connection, &owner).await?;
-            conversion::convert(connection, &migrations[..BASELINE_MIGRATIONS], HISTORY, roles.as_ref()).await
-        };
-        transaction(connection, converting)
-            .await
-            .context("the conversion failed; the tables are unchanged")?;
-        report.applied.push(conversion::NAME.to_owned());
-    } else {
-        create_relay_schema(connection, &owner).await?;
-    }
-    if has_former_schema && is_installed {
-        let warning = "the schema public also has tables of hooks, which this build ignores; if an older build has run \
-                       since the upgrade, it may have stored events there";
-        report.warnings.push(warning.to_owned());
-    }
+    create_relay_schema(connection, &owner).await?;
     let with_outbox = create_schema(connection, "hooks", &owner).await;
     if let Err(error) = &with_outbox {
         report.warnings.push(format!(
@@ -94,32 +72,54 @@ async fn migrate_locked(
     if roles.is_some() {
         connection.batch_execute(&format!("set role {owner}")).await.map_err(readable)?;
     }
+    let missing = missing_migrations(connection).await?;
+    if is_newer(connection).await? {
+        let warning =
+            "the database is from a newer build, so its functions, views and grants stay as they are";
+        report.warnings.push(warning.to_owned());
+    } else {
+        report.applied.extend(repeatable::install_helpers(connection).await?);
+        if !missing.is_empty() {
+            report.applied.extend(run_migrations(connection).await?);
+        }
+        if with_outbox.is_ok() {
+            let mover = roles.as_ref().map(|roles| roles.name("ingest"));
+            install_outbox(connection, mover.as_deref()).await.context("installing the outbox failed")?;
+        }
+        report.applied.extend(repeatable::complete(connection, roles.as_ref().map(Roles::grants)).await?);
+    }
+    connection.batch_execute("reset role").await.map_err(readable)?;
+    Ok(report)
+}
+
+/// Runs each missing migration in its own transaction, and returns their names.
+async fn run_migrations(connection: &mut Connection) -> Result<Vec<String>> {
     let runner = runner()?;
     let run = connection
         .with_client(async |client| runner.run_async(client).await)
         .await
         .context("a migration failed; nothing of it was kept")?;
-    report.applied.extend(run.applied_migrations().iter().map(Migration::to_string));
-    if with_outbox.is_ok() {
-        let mover = roles.as_ref().map(|roles| roles.name("ingest"));
-        install_outbox(connection, mover.as_deref()).await.context("installing the outbox failed")?;
+    Ok(run.applied_migrations().iter().map(Migration::to_string).collect())
+}
+
+/// Whether the database has a migration that this build does not know. Its files would then undo those of that build.
+async fn is_newer(connection: &Connection) -> Result<bool> {
+    if !has_table(connection, "schema_versions").await? {
+        return Ok(false);
     }
-    if let Some(roles) = &roles {
-        roles.grant(connection).await?;
-        connection.batch_execute("reset role").await.map_err(readable)?;
-    }
-    Ok(report)
+    let query = "select exists (select from hooks_relay.schema_versions where version > $1)";
+    Ok(connection.query_one(query, &[&SCHEMA_VERSION]).await.map_err(readable)?.get(0))
 }
 
 /// Fails if no migration can succeed in this database.
-async fn check_server(connection: &Connection, has_data: bool) -> Result<()> {
+async fn check_server(connection: &Connection) -> Result<()> {
     let query = "select current_setting('server_version_num')::int, current_setting('server_version'),
         current_setting('server_encoding'), current_setting('transaction_read_only') = 'on'";
     let row = connection.query_one(query, &[]).await.map_err(readable)?;
     let (version, encoding): (&str, &str) = (row.get(1), row.get(2));
     let why = if row.get::<_, i32>(0) < OLDEST_SERVER {
         format!("the server is PostgreSQL {version}, but hooks needs 15 or later; upgrade it")
-    } else if encoding != "UTF8" && !has_data {
+    } else if encoding != "UTF8" && !has_table(connection, "schema_versions").await? {
         format!(
             "the database has the encoding {encoding}, but hooks needs UTF8; create another one with \
              `create database hooks encoding 'UTF8' locale 'C' template template0`"
@@ -190,13 +190,28 @@ async fn create_relay_schema(connection: &Connection, owner: &str) -> Result<()>
     Ok(())
 }
 
-/// The names of the migrations that the database still needs.
+/// The names of the migrations and the files that the database still needs.
 pub async fn pending(connection: &mut Connection) -> Result<Vec<String>> {
-    let has_history = has_table(connection, "migration_history").await?;
-    if !has_history && conversion::has_former_schema(connection).await? {
-        return Ok(vec![conversion::NAME.to_owned()]);
+    let mut names = missing_migrations(connection).await?;
+    if is_newer(connection).await? {
+        return Ok(names);
     }
-    let applied = if has_history {
+    let has_checksums = has_table(connection, "repeatable_files").await?;
+    for files in [HELPERS, DEFINITIONS] {
+        let changed =
+            if has_checksums { repeatable::changed(connection, files).await? } else { files.to_vec() };
+        names.extend(changed.iter().map(|file| file.path.to_owned()));
+    }
+    // A run may have ended between its last migration and the grants.
+    if names.is_empty() && check_schema(connection).await.map_err(readable)? != SchemaState::Fits {
+        names.push("grants.sql".to_owned());
+    }
+    Ok(names)
+}
+
+/// Fails if the database has another version of a migration. Only unreleased ones are ever edited.
+async fn missing_migrations(connection: &mut Connection) -> Result<Vec<String>> {
+    let applied = if has_table(connection, "migration_history").await? {
         let runner = runner()?;
         connection
             .with_client(async |client| runner.get_applied_migrations_async(client).await)
@@ -205,9 +220,15 @@ pub async fn pending(connection: &mut Connection) -> Result<Vec<String>> {
     } else {
         Vec::new()
     };
-    let seen: Vec<_> = applied.iter().map(Migration::version).collect();
-    let all = all()?;
-    Ok(all.iter().filter(|m| !seen.contains(&m.version())).map(|m| m.to_string()).collect())
+    let mut missing = Vec::new();
+    for ours in all()? {
+        match applied.iter().find(|theirs| theirs.version() == ours.version()) {
+            None => missing.push(ours.to_string()),
+            Some(theirs) if *theirs == ours => {}
+            Some(_) => bail!(CommandError::rejected(format!("{ours} has changed: {EARLIER_BUILD}"))),
+        }
+    }
+    Ok(missing)
 }
 
 fn runner() -> Result<Runner> {
@@ -286,6 +307,6 @@ mod tests {
     #[test]
     fn newest_migration_is_the_schema_version() {
         let newest = all().expect("names").iter().map(Migration::version).max();
-        assert_eq!(newest, Some(hooks_core::db::SCHEMA_VERSION));
+        assert_eq!(newest, Some(SCHEMA_VERSION));
     }
 }

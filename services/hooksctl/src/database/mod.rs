@@ -1,7 +1,7 @@
 //! Connects to the database and explains its errors.
 
-mod conversion;
 pub mod migrations;
+mod repeatable;
 pub mod roles;
 pub mod sources;
 pub mod store;
@@ -60,7 +60,11 @@ pub async fn connect(options: ConnectionOptions) -> Result<Connection> {
 pub async fn connect_to(target: &Target, options: ConnectionOptions) -> Result<Connection> {
     let place = target.describe();
     open(target, &options).await.map_err(|error| {
-        CommandError::unreachable(format!("the database at {place} cannot be used: {error}")).into()
+        let why = format!("the database at {place} cannot be used: {error}");
+        match error.is_of_earlier_build() {
+            true => CommandError::rejected(why).into(),
+            false => CommandError::unreachable(why).into(),
+        }
     })
 }
 

@@ -4,7 +4,7 @@
 use super::failed;
 use crate::error::CommandError;
 use crate::output::with_commands;
-use anyhow::{Context, Result};
+use anyhow::Result;
 use hooks_core::db::{Connection, transaction};
 use hooks_core::{ExposeSecret as _, Secret};
 
@@ -61,8 +61,6 @@ pub struct Roles {
     prefix: String,
     /// The prefix that the database has now, if it is another.
     before: Option<String>,
-    /// Where the installation's tables are, if it has any.
-    schema: &'static str,
     may_create: bool,
     take: bool,
     /// Whether the database has no schema yet.
@@ -71,21 +69,16 @@ pub struct Roles {
 
 impl Roles {
     /// Changes nothing. `None` means a single role: the current user owns everything, and the services connect as it.
-    /// `schema` is where the installation's tables are, if it has any.
     ///
     /// # Errors
     /// If the roles belong to another installation, or this user cannot use them.
-    pub async fn choose(
-        connection: &Connection,
-        choice: &Choice,
-        schema: &'static str,
-    ) -> Result<Option<Self>> {
+    pub async fn choose(connection: &Connection, choice: &Choice) -> Result<Option<Self>> {
         let query = "select me.rolsuper or me.rolcreaterole, o.rolname::text, not o.rolcanlogin
             from pg_roles me
-            left join pg_tables t on t.schemaname = $1 and t.tablename = 'schema_versions'
+            left join pg_tables t on t.schemaname = 'hooks_relay' and t.tablename = 'schema_versions'
             left join pg_roles o on o.rolname = t.tableowner
             where me.rolname = current_user";
-        let row = connection.query_one(query, &[&schema]).await.map_err(failed)?;
+        let row = connection.query_one(query, &[]).await.map_err(failed)?;
         let (may_create, owner, is_group): (bool, Option<String>, Option<bool>) =
             (row.get(0), row.get(1), row.get(2));
         let current =
@@ -100,8 +93,7 @@ impl Roles {
         }
         let prefix = given.clone().or(current.clone()).unwrap_or_else(|| DEFAULT_PREFIX.to_owned());
         let before = current.clone().filter(|current| *current != prefix);
-        let roles =
-            Self { prefix, before, schema, may_create, take: choice.take_roles, is_new: owner.is_none() };
+        let roles = Self { prefix, before, may_create, take: choice.take_roles, is_new: owner.is_none() };
         if !may_create && !is_member(connection, &roles.name("owner")).await? {
             let why = format!(
                 "this user may not create roles and is no member of {}; migrate as the user who did it before, or as one \
@@ -124,12 +116,6 @@ impl Roles {
         format!("{}_{role}", self.prefix)
     }
 
-    /// All roles for a `revoke`, including those of the former prefix.
-    pub fn all_names(&self) -> String {
-        let prefixes = std::iter::once(&self.prefix).chain(&self.before);
-        prefixes.map(|prefix| format!("{prefix}_owner, {}", logins(prefix))).collect::<Vec<_>>().join(", ")
-    }
-
     /// Roles of hooks always have an owner that cannot log in. Without one, they are those of another application.
     async fn expect_of_hooks(&self, connection: &Connection) -> Result<()> {
         let foreign = "select string_agg(rolname::text, ', ' order by rolname) from pg_roles
@@ -146,7 +132,7 @@ impl Roles {
         .into())
     }
 
-    /// Older builds have left no record, so objects in another database count, too.
+    /// A copy of a database has no record of its own, so objects in another database count, too.
     async fn expect_ours(&self, connection: &Connection) -> Result<()> {
         let others = "with record as (select oid, shobj_description(oid, 'pg_authid') as text from pg_roles where rolname = $1)
             select string_agg(d.datname, ', ' order by d.datname)
@@ -243,10 +229,10 @@ impl Roles {
     /// Moves this database from its former roles to these. The former ones keep their rights in other databases.
     async fn take_over(&self, connection: &Connection) -> Result<()> {
         let Some(before) = &self.before else { return Ok(()) };
-        let (owner, former, schema) = (self.name("owner"), logins(before), self.schema);
+        let (owner, former) = (self.name("owner"), logins(before));
         // A table can only be given to a role that may create it.
         let sql = format!(
-            "grant all on schema {schema} to {owner};
+            "grant all on schema hooks_relay to {owner};
              reassign owned by {before}_owner to {owner};
              do $$ declare name text; begin
                for name in select nspname from pg_namespace where nspname in ('hooks_relay', 'hooks') loop
@@ -263,10 +249,9 @@ impl Roles {
         Ok(connection.batch_execute(&sql).await?)
     }
 
-    /// Runs `migrations/grants.sql` for these roles.
-    pub async fn grant(&self, connection: &Connection) -> Result<()> {
-        let sql = GRANTS.replace("PREFIX_", &format!("{}_", self.prefix));
-        connection.batch_execute(&sql).await.map_err(failed).context("the grants failed")
+    /// `migrations/grants.sql` for these roles.
+    pub fn grants(&self) -> String {
+        GRANTS.replace("PREFIX_", &format!("{}_", self.prefix))
     }
 }
 

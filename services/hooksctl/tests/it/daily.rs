@@ -55,7 +55,7 @@ Check that it arrives:   hooksctl push test shop",
         context.relay.ctl(&["events", "list", "demo"]),
         0,
         "
-Event   Type            Size  Received  Delivery id
+Event   Type            Size  Received  Provider's id
 demo/1  demo.greeting  141 B  hh:mm:ss  sample_ID",
     )
     .await;
@@ -249,7 +249,7 @@ demo/1  order.paid
 
 Received       hh:mm:ss
 Request        POST /ingest/demo
-Delivery id    one
+Provider's id  one
 Event id       evt_ID
 Body           33 B
 SHA-256        SHA

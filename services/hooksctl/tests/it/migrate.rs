@@ -1,4 +1,4 @@
-//! `hooksctl migrate`: the schema that it creates, and the conversion of the former one.
+//! `hooksctl migrate`: the schema that it creates, its repeatable files, and databases of other builds.
 
 use crate::support::assert_says;
 use hooks_api::accounts::PairingState;
@@ -8,12 +8,18 @@ use hooks_api::{
     DeliveryState, DueReason, ErrorKind, FailureReason, OnFailure, Outcome, Role, SignatureRenewal,
     SubscriptionState, TokenKind, WindowReason,
 };
-use hooks_core::sealed::{KEYS_VARIABLE, Keyring, Location};
-use hooks_core::{ExposeSecret as _, Secret};
+use hooks_core::ExposeSecret as _;
+use hooks_core::db::SCHEMA_VERSION;
+use hooks_core::sealed::{KEYS_VARIABLE, Keyring};
+use hooks_testkit::config::ConfigFile;
 use hooks_testkit::db::TestDb;
 use hooks_testkit::pg::{self, Cluster};
-use hooks_testkit::process::{Output, run};
+use hooks_testkit::process::{Launch, Output, run};
+use hooks_testkit::until;
 use std::collections::BTreeSet;
+use std::time::Duration;
+
+const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Tables of an application, with names that the relay uses too.
 const APPLICATION: &str = "create table public.users (name text); insert into public.users values ('theirs');
@@ -36,28 +42,30 @@ async fn text(db: &TestDb, expression: &str) -> String {
     db.query_one(&format!("select ({expression})::text"), &[]).await.get(0)
 }
 
-/// A database as the former build left it, with `rows`.
-async fn former_database(rows: &str) -> TestDb {
-    let db = empty_database().await;
-    let (prefix, schema) = (role_prefix(&db), include_str!("former_schema.sql"));
-    let sql = format!(
-        "create role {prefix}_owner; create role {prefix}_reports login;
-         grant all on schema public to {prefix}_owner; grant usage on schema public to {prefix}_reports;
-         set role {prefix}_owner; {schema} {rows}
-         grant select (source) on events to {prefix}_reports;"
-    );
-    execute(&db, &sql).await;
-    db
-}
-
-async fn migrate_with(db: &TestDb, args: &[&str], keys: &str) -> Output {
+async fn ctl(db: &TestDb, args: &[&str]) -> Output {
     let (url, prefix) = (db.url(), role_prefix(db));
-    let env = [("HOOKS_DATABASE_URL", url.as_str()), ("HOOKS_ROLE_PREFIX", &prefix), (KEYS_VARIABLE, keys)];
-    run("hooksctl", &[&["migrate"], args].concat(), &env, b"").await
+    run("hooksctl", args, &[("HOOKS_DATABASE_URL", &url), ("HOOKS_ROLE_PREFIX", &prefix)], b"").await
 }
 
 async fn migrate(db: &TestDb) -> Output {
-    migrate_with(db, &[], "").await
+    ctl(db, &["migrate"]).await
+}
+
+async fn migrated_database() -> TestDb {
+    let db = empty_database().await;
+    migrate(&db).await.expect_success();
+    db
+}
+
+/// Makes the database look as if another build had other versions of two files and of the grants.
+async fn change_files(db: &TestDb) {
+    let sql = format!(
+        "update repeatable_files set checksum = 'other' where path ~ 'log|push';
+         alter function count_after volatile;
+         revoke select on samples from {}_reports",
+        role_prefix(db)
+    );
+    execute(db, &sql).await;
 }
 
 /// The lines of `pg_dump`, without those that differ between any two runs or installations.
@@ -76,109 +84,128 @@ fn assert_same(left: &[String], right: &[String]) {
     }
 }
 
-/// Expects a rejection that changes neither the database nor its roles.
-async fn assert_rejected(db: &TestDb, keys: &str, words: &[&str]) -> Output {
-    let before = dump(db, &[]).await;
-    let output = migrate_with(db, &[], keys).await;
-    assert_says(&output, 4, &[words, &["Nothing was changed"]].concat());
-    assert_same(&before, &dump(db, &[]).await);
-    assert_eq!(text(db, &format!("to_regrole('{}_ingest') is null", role_prefix(db))).await, "true");
-    output
+#[tokio::test]
+async fn changed_files_and_grants_apply_together_and_let_services_use_the_tables() {
+    let db = migrated_database().await;
+    let current = dump(&db, &["--schema-only"]).await;
+    change_files(&db).await;
+    let changed = dump(&db, &["--schema-only"]).await;
+    let check = ctl(&db, &["migrate", "--check"]).await;
+    assert_eq!(check.stdout, "missing: repeatable/log.sql\nmissing: repeatable/push.sql\n");
+
+    let reader = db.client().await;
+    reader.batch_execute("begin; select from subscription_capacity").await.expect("a long transaction");
+    let meanwhile = async {
+        let waits = "exists (select from pg_locks where relation = 'subscription_capacity'::regclass and not granted)";
+        until(TIMEOUT, "migrate waits", async || text(&db, waits).await == "true").await;
+        // The first file needs the table, and the second one the view. This is the lock timeout of a service.
+        let service = "set lock_timeout = '2s'; update source_heads set last_sequence = 0;
+            select from subscription_capacity";
+        execute(&db, service).await;
+        assert_same(&changed, &dump(&db, &["--schema-only"]).await);
+        reader.batch_execute("commit").await.expect("commit");
+    };
+    let output = tokio::join!(migrate(&db), meanwhile).0.expect_success();
+    assert_eq!(
+        output.stdout,
+        "applied repeatable/log.sql\napplied repeatable/push.sql\nthe schema is up to date\n"
+    );
+    assert_same(&current, &dump(&db, &["--schema-only"]).await);
+    ctl(&db, &["migrate", "--check"]).await.expect_success();
 }
 
 #[tokio::test]
-async fn converted_database_has_the_same_schema_as_a_new_one() {
-    let (new, converted) = (empty_database().await, former_database("").await);
-    for db in [&new, &converted] {
-        execute(db, APPLICATION).await;
-        migrate(db).await.expect_success();
-        migrate_with(db, &["--check"], "").await.expect_success();
-        assert!(!migrate(db).await.expect_success().stdout.contains("applied"));
-    }
-    assert_same(&dump(&new, &["--schema-only"]).await, &dump(&converted, &["--schema-only"]).await);
-    // The former build is ready only if this table exists.
-    assert_eq!(text(&converted, "to_regclass('public.schema_versions') is null").await, "true");
-}
-
-#[tokio::test]
-async fn conversion_keeps_the_data() {
-    let db = former_database(include_str!("former_rows.sql")).await;
-    execute(&db, APPLICATION).await;
-    assert!(migrate_with(&db, &["--check"], "").await.stdout.contains("missing: the conversion"));
-    assert!(migrate(&db).await.expect_success().stdout.contains("conversion"));
-    let tables =
-        "select tablename::text from pg_tables where schemaname = 'hooks_relay' and tablename !~ '^events_'";
-    for row in db.query(tables, &[]).await {
-        let table: &str = row.get(0);
-        // The former build could not erase, and the inspector builds the index again in its new format.
-        let starts_empty = matches!(table, "erased_events" | "search_terms");
-        let count = text(&db, &format!("select count(*) from hooks_relay.{table}")).await;
-        assert_eq!(count == "0", starts_empty, "{table}");
-    }
-    for (query, expected) in [
-        ("select name from public.users", "theirs"),
-        ("select convert_from(body, 'UTF8') from events", "two"),
-        ("select convert_from(body, 'UTF8') from hooks_relay.events_20200101", "one"),
-        ("select (last_sequence, floor) from source_heads, log_state where source = 'shop'", "(2,7000000)"),
-        ("select name from hooks_relay.users u join sessions s on s.user_id = u.id", "Ada"),
-        ("select reads from token_rights", "{shop}"),
-        ("select (outcome, user_id is not null) from audit", "(rejected,t)"),
-        ("nextval(pg_get_serial_sequence('audit', 'id'))", "2"),
-        ("select (request_id, result_request_id, is_manual) from recoveries", "(second,first,t)"),
-        ("select request_count from redelivery_requests", "2"),
-        ("select filter from push_subscriptions", r#"{"type": "paid"}"#),
-        ("select retry from push_subscriptions", r#"{"schedule": ["1500ms", "3s", "6s", "10s"]}"#),
-        ("select (cursor, last_attempt_succeeded) from subscription_cursors", "(2,t)"),
-        ("select (state, attempts, due_reason) from deliveries", "(pending,4,schedule)"),
-        ("select array_agg(error_kind order by number) from attempts", "{dns,tls,connection_refused,NULL}"),
-        ("select suppressed from system_notices", "3"),
-        ("select series from samples", "pending"),
-    ] {
-        assert_eq!(text(&db, query).await, expected, "{query}");
-    }
-}
-
-#[tokio::test]
-async fn older_database_is_rejected_with_the_commit_to_upgrade_with() {
-    let db = former_database("update schema_versions set version = 17;").await;
-    assert_rejected(&db, "", &["version 17", "ce296c4"]).await;
-}
-
-#[tokio::test]
-async fn conversion_is_rejected_while_the_former_build_runs() {
-    let running =
-        "insert into service_instances values (gen_random_uuid(), 'ingest', '1', '', now(), 'infinity');";
-    assert_rejected(&former_database(running).await, "", &["are running: ingest"]).await;
-}
-
-#[tokio::test]
-async fn subscription_with_a_text_key_is_named_before_any_change() {
-    let db = former_database("").await;
-    let keys = Keyring::mint("one");
-    let keyring = Keyring::parse(&keys).expect("keys");
-    let insert = "insert into push_subscriptions (id, name, source, url, signing, secret, created_by)
-        values ($1, $1, 'shop', 'https://example.com', $2, $3, 'test')";
-    for (id, signing, secret) in [
-        ("legacy", "standard_webhooks", "a text of 16 or more characters"),
-        ("fine-encoded", "standard_webhooks", "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw"),
-        ("fine-scheme", "hooks", "a text of 16 or more characters"),
-    ] {
-        let secret = keyring.seal(&Secret::from(secret.to_owned()), Location { row: id, column: "secret" });
-        db.execute(insert, &[&id, &signing, &secret]).await;
-    }
-    assert_rejected(&db, "", &[KEYS_VARIABLE]).await;
-    let output = assert_rejected(&db, keys.expose_secret(), &["text key", "legacy"]).await;
-    assert!(!output.stderr.contains("fine"), "{output:?}");
-    db.execute("update push_subscriptions set deleted_at = now() where id = 'legacy'", &[]).await;
-    migrate_with(&db, &[], keys.expose_secret()).await.expect_success();
-}
-
-#[tokio::test]
-async fn view_of_an_application_stops_the_conversion() {
-    let db = former_database(include_str!("former_rows.sql")).await;
-    execute(&db, "create view weekly_report as select state from deliveries").await;
+async fn schema_is_not_ready_until_its_files_and_grants_are_applied() {
+    let db = migrated_database().await;
+    execute(&db, &format!("update schema_versions set completed_at = null where version = {SCHEMA_VERSION}"))
+        .await;
+    assert_eq!(ctl(&db, &["migrate", "--check"]).await.stdout, "missing: grants.sql\n");
+    change_files(&db).await;
+    execute(&db, "alter table samples rename to hidden").await;
     let before = dump(&db, &[]).await;
-    assert_says(&migrate(&db).await, 1, &["weekly_report", "unchanged"]);
+    assert_says(&migrate(&db).await, 1, &["samples", "unchanged"]);
+    assert_same(&before, &dump(&db, &[]).await);
+    assert_says(&ctl(&db, &["token", "list"]).await, 1, &["run `hooksctl migrate`"]);
+    execute(&db, "alter table hidden rename to samples").await;
+    migrate(&db).await.expect_success();
+    ctl(&db, &["token", "list"]).await.expect_success();
+}
+
+#[tokio::test]
+async fn unchanged_files_take_no_lock_and_grants_and_outbox_block_no_service() {
+    let db = migrated_database().await;
+    // `exclusive` conflicts with every lock except a reader's, and `row exclusive` with every lock that blocks a writer.
+    // No service writes `schema_versions`, and locking `store_problems` would lock the catalog.
+    let lock_all = "begin; do $$ declare name text; mode text; begin
+        for name, mode in
+            select oid::regclass, case when relnamespace = 'hooks'::regnamespace then 'row exclusive' else 'exclusive' end
+            from pg_class
+            where relnamespace in ('hooks_relay'::regnamespace, 'hooks'::regnamespace) and relkind in ('r', 'p', 'v')
+                and relname not in ('schema_versions', 'store_problems')
+        loop execute format('lock table %s in %s mode', name, mode); end loop;
+    end $$";
+    let holder = db.client().await;
+    holder.batch_execute(lock_all).await.expect("the locks");
+    let output = tokio::time::timeout(TIMEOUT, migrate(&db)).await.expect("migrate waits for no lock");
+    assert_eq!(output.expect_success().stdout, "the schema is up to date\n");
+}
+
+#[tokio::test]
+async fn newer_database_keeps_its_functions_and_grants() {
+    let db = migrated_database().await;
+    change_files(&db).await;
+    let newer = format!(
+        "insert into schema_versions (version, oldest_build) values ({SCHEMA_VERSION} + 1, {SCHEMA_VERSION});
+         update repeatable_files set checksum = 'other';
+         alter function lock_for_migration strict;
+         alter function hooks.take_turn strict"
+    );
+    execute(&db, &newer).await;
+    let before = dump(&db, &[]).await;
+    assert_says(&migrate(&db).await, 0, &["newer build"]);
+    assert_same(&before, &dump(&db, &[]).await);
+    ctl(&db, &["migrate", "--check"]).await.expect_success();
+}
+
+#[tokio::test]
+async fn every_program_rejects_a_database_of_an_earlier_build_and_leaves_it_untouched() {
+    // Complete, and with a version that fits, so that only the check keeps the programs from using it.
+    let with_own_schema = TestDb::create().await;
+    execute(&with_own_schema, "drop table repeatable_files").await;
+    let in_public = empty_database().await;
+    let versions = "create table public.schema_versions as select 18 as version, 1 as oldest_build";
+    execute(&in_public, versions).await;
+    let (config, keys) =
+        (ConfigFile::write("sources: {demo: {verifier: github, secret: hunter2}}"), Keyring::mint("k"));
+    let path = config.path().display().to_string();
+    let advice = ["earlier build", "drop the database", "docker compose down --volumes"];
+    for db in [with_own_schema, in_public] {
+        let before = dump(&db, &[]).await;
+        for command in [&["migrate"][..], &["migrate", "--check"], &["token", "list"], &["verify"]] {
+            assert_says(&ctl(&db, command).await, 4, &advice);
+        }
+        let url = db.url();
+        let env = [("HOOKS_DATABASE_URL", url.as_str()), (KEYS_VARIABLE, keys.expose_secret())];
+        let maintenance = run("hooks-push-worker", &["--config", &path, "--maintain-once"], &env, b"").await;
+        assert_says(&maintenance, 1, &advice);
+        let services = ["hooks-ingest", "hooks-subscribe", "hooks-push-worker", "hooks-inspector"]
+            .map(|name| Launch::service(name).config(config.path()).envs(env).start());
+        for service in &services {
+            service.wait_log("docker compose down --volumes", TIMEOUT).await;
+            assert_eq!(hooks_testkit::http::get(service.admin().await, "/readyz", &[]).await.status, 503);
+        }
+        assert_same(&before, &dump(&db, &[]).await);
+        assert_eq!(text(&db, &format!("to_regrole('{}_owner') is null", role_prefix(&db))).await, "true");
+    }
+}
+
+#[tokio::test]
+async fn database_with_another_version_of_a_migration_is_not_migrated() {
+    let db = migrated_database().await;
+    change_files(&db).await;
+    execute(&db, "update migration_history set checksum = '1' where version = 2").await;
+    let before = dump(&db, &[]).await;
+    assert_says(&migrate(&db).await, 4, &["create_sources has changed", "docker compose down --volumes"]);
     assert_same(&before, &dump(&db, &[]).await);
 }
 

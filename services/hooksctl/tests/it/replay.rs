@@ -19,7 +19,7 @@ fn bodies(receiver: &Receiver) -> Vec<String> {
 }
 
 #[tokio::test]
-async fn events_are_selected_by_number_range_time_and_delivery_id() {
+async fn events_are_selected_by_number_range_time_and_provider_id() {
     let (relay, receiver) = with_old_events(5).await;
     let to = receiver.url("/hook");
     let replay = async |which: &[&str]| {
@@ -33,7 +33,7 @@ async fn events_are_selected_by_number_range_time_and_delivery_id() {
     assert_eq!(replay(&["4..99"]).await, ["4", "5"]);
     assert_eq!(replay(&["4..5,1"]).await, ["1", "4", "5"]);
     assert_eq!(replay(&["--last", "1h"]).await, ["1", "2", "3", "4", "5"]);
-    assert_eq!(replay(&["--delivery-id", "id-2"]).await, ["2"]);
+    assert_eq!(replay(&["--provider-id", "id-2"]).await, ["2"]);
     receiver.clear();
     relay.run(&["replay", "demo/2..3", "--to", &to]).await.expect_success();
     assert_eq!(bodies(&receiver), ["2", "3"]);
@@ -56,8 +56,8 @@ async fn missing_events_exit_with_3() {
     let to = receiver.url("/hook");
     assert_says(&relay.run(&["replay", "demo", "9", "--to", &to]).await, 3, &["no event demo/9"]);
     assert_says(&relay.run(&["replay", "demo", "7..9", "--to", &to]).await, 3, &["no events demo/7..9"]);
-    let output = relay.run(&["replay", "demo", "--delivery-id", "gone", "--to", &to]).await;
-    assert_says(&output, 3, &["delivery id gone"]);
+    let output = relay.run(&["replay", "demo", "--provider-id", "gone", "--to", &to]).await;
+    assert_says(&output, 3, &["provider's id gone"]);
     assert_says(&relay.run(&["replay", "nosuch", "1", "--to", &to]).await, 3, &["nosuch"]);
     assert!(receiver.requests().is_empty());
 }

@@ -150,10 +150,10 @@ async fn options_set_body_type_and_id_and_duplicates_are_stored_once() {
     let again = send(&["--data", &data, "--type", "issues", "--id", "d-1"]).await;
     assert!(again.stdout.contains("github/1 was already there"), "{}", again.stdout);
     let row =
-        relay.db.query_one("select event_type, delivery_id, body from events where source = 'github'", &[]);
+        relay.db.query_one("select event_type, provider_id, body from events where source = 'github'", &[]);
     let row = row.await;
     assert_eq!(row.get::<_, &str>("event_type"), "issues");
-    assert_eq!(row.get::<_, &str>("delivery_id"), "d-1");
+    assert_eq!(row.get::<_, &str>("provider_id"), "d-1");
     assert_eq!(row.get::<_, &[u8]>("body"), b"{\"from\":\"a file\"}\n");
     let many = send(&["-n", "3"]).await;
     assert_eq!(many.stdout.lines().count(), 3);

@@ -124,6 +124,6 @@ async fn stored_events_are_listed_and_shown() {
     }
     let body = relay.run(&["events", "show", "demo/2", "--body"]).await.expect_success();
     assert_eq!(body.stdout, "{\"n\":2}");
-    let found = relay.run(&["events", "list", "demo", "--delivery-id", "id-1", "--json"]).await;
+    let found = relay.run(&["events", "list", "demo", "--provider-id", "id-1", "--json"]).await;
     assert_eq!(found.expect_success().stdout.lines().count(), 1);
 }

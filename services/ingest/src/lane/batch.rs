@@ -12,7 +12,7 @@ pub struct Columns<'a> {
     event_ids: Vec<&'a str>,
     dedupe_keys: Vec<&'a [u8]>,
     windows: Vec<i64>,
-    delivery_ids: Vec<Option<&'a str>>,
+    provider_ids: Vec<Option<&'a str>>,
     event_types: Vec<Option<&'a str>>,
     timestamps: Vec<Option<OffsetDateTime>>,
     methods: Vec<&'a str>,
@@ -38,7 +38,7 @@ impl<'a> Columns<'a> {
             columns.event_ids.push(&event.event_id);
             columns.dedupe_keys.push(&event.dedupe_key);
             columns.windows.push(window_seconds);
-            columns.delivery_ids.push(event.delivery_id.as_deref());
+            columns.provider_ids.push(event.provider_id.as_deref());
             columns.event_types.push(event.event_type.as_deref());
             columns.timestamps.push(event.provider_timestamp);
             columns.methods.push(&event.method);
@@ -60,7 +60,7 @@ impl<'a> Columns<'a> {
             &self.event_ids,
             &self.dedupe_keys,
             &self.windows,
-            &self.delivery_ids,
+            &self.provider_ids,
             &self.event_types,
             &self.timestamps,
             &self.methods,

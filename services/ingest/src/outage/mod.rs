@@ -220,6 +220,7 @@ fn problem(error: &StoreError) -> StoreProblem {
     match (error, error.failure()) {
         (StoreError::Connect(error), _) if error.is_login_rejected() => StoreProblem::LoginRejected,
         (StoreError::Connect(error), _) if error.is_read_only() => StoreProblem::ReadOnly,
+        (StoreError::Connect(error), _) if error.is_of_earlier_build() => StoreProblem::Rejected,
         (StoreError::Connect(error), _)
             if error.codes().any(|code| *code == SqlState::TOO_MANY_CONNECTIONS) =>
         {

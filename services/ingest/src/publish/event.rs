@@ -70,7 +70,7 @@ impl Published {
             // The log is searched this far back, also for the event's own id.
             window_seconds: window.max(search_seconds(self.age)),
             event_id: self.event_id,
-            delivery_id: self.key,
+            provider_id: self.key,
             event_type: Some(self.event_type),
             provider_timestamp: None,
             verified_scheme: None,

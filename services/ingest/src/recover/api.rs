@@ -63,7 +63,7 @@ pub struct Api {
 
 /// An event that the provider has sent, or tried to send.
 pub struct ProviderDelivery {
-    /// The delivery id, as stored in the log.
+    /// The provider's id, as stored in the log.
     pub id: String,
     pub at: OffsetDateTime,
     /// The response that the provider got, if its API reports it.

@@ -123,7 +123,7 @@ impl Run<'_> {
         if !is_manual && !sent.is_empty() {
             let ids: Vec<&str> = sent.iter().map(|delivery| delivery.id.as_str()).collect();
             let rows = self.connection.rows(store::ABANDONED, &[&self.source.name.as_ref(), &ids]).await?;
-            let abandoned: HashSet<&str> = rows.iter().map(|row| row.get("delivery_id")).collect();
+            let abandoned: HashSet<&str> = rows.iter().map(|row| row.get("provider_id")).collect();
             let rejected = sent
                 .extract_if(.., |delivery| delivery.status.is_some_and(|status| self.rejects(status)))
                 .count();
@@ -155,7 +155,7 @@ impl Run<'_> {
         let ids: Vec<&str> = sent.iter().map(|delivery| delivery.id.as_str()).collect();
         let since = first - ARRIVED_BEFORE;
         let rows = self.connection.rows(store::IN_LOG, &[&self.source.name.as_ref(), &ids, &since]).await?;
-        Ok(rows.iter().map(|row| row.get("delivery_id")).collect())
+        Ok(rows.iter().map(|row| row.get("provider_id")).collect())
     }
 
     /// Stores the missing events of Stripe's pages, oldest first.
@@ -178,7 +178,7 @@ impl Run<'_> {
                 Ok(is_new) => self.report.fetched += usize::from(is_new),
                 Err(error @ (IngestError::NotStorable | IngestError::Rejected { .. })) => {
                     let source = self.source.name.as_ref();
-                    log::warn!(source, delivery_id = delivery.id.as_str(); "a fetched event cannot be stored: {}", error.detail());
+                    log::warn!(source, provider_id = delivery.id.as_str(); "a fetched event cannot be stored: {}", error.detail());
                     self.report.rejected += 1;
                 }
                 Err(error) => {
@@ -208,7 +208,7 @@ impl Run<'_> {
         loop {
             let rows = self.connection.rows(store::OPEN, &[&source, &self.oldest(), &self.manual]).await?;
             let open = rows.iter().map(|row| ProviderDelivery {
-                id: row.get("delivery_id"),
+                id: row.get("provider_id"),
                 at: row.get("delivered_at"),
                 status: None,
                 content: row.get("attempt"),
@@ -230,7 +230,7 @@ impl Run<'_> {
                         result = Err(Stop::Denied(StatusCode::NOT_FOUND));
                     }
                     Err(Stop::Rejected(status)) => {
-                        log::warn!(source, delivery_id = delivery.id.as_str(); "the provider does not repeat a delivery: {status}");
+                        log::warn!(source, provider_id = delivery.id.as_str(); "the provider does not repeat a delivery: {status}");
                     }
                     Err(stop) => {
                         let may_arrive = matches!(stop, Stop::Failed(_));

@@ -72,9 +72,9 @@ impl Duplicates {
         source: &str,
         sequence: i64,
         provider: &str,
-        delivery_id: Option<&str>,
+        provider_id: Option<&str>,
     ) -> Result<Redelivery, StoreError> {
-        record(&self.pool, source, sequence, Some(provider), delivery_id).await
+        record(&self.pool, source, sequence, Some(provider), provider_id).await
     }
 }
 
@@ -83,10 +83,10 @@ async fn record(
     source: &str,
     sequence: i64,
     provider: Option<&str>,
-    delivery_id: Option<&str>,
+    provider_id: Option<&str>,
 ) -> Result<Redelivery, StoreError> {
     let connection = pool.get().await?;
-    let row = connection.row(store::RECORD_DUPLICATE, &[&source, &sequence, &provider, &delivery_id]).await?;
+    let row = connection.row(store::RECORD_DUPLICATE, &[&source, &sequence, &provider, &provider_id]).await?;
     let redelivery = match row.and_then(|row| row.get("redelivered")) {
         None => Redelivery::NotRequested,
         Some(true) => Redelivery::Started,

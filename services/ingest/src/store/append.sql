@@ -11,7 +11,7 @@ with input as materialized (
     select *
     from unnest($1::text[], $2::text[], $3::bytea[], $4::bigint[], $5::text[], $6::text[], $7::timestamptz[],
         $8::text[], $9::bytea[], $10::bytea[], $11::bool[], $12::inet[], $13::bytea[], $14::bytea[], $15::bigint[])
-        with ordinality as i(source, event_id, dedupe_key, window_seconds, delivery_id, event_type,
+        with ordinality as i(source, event_id, dedupe_key, window_seconds, provider_id, event_type,
             provider_timestamp, method, target, headers, exact, remote_addr, body, body_sha256, verified_scheme, ordinal)
     where (select coalesce(timeline = hooks_relay.current_timeline(), true) from hooks_relay.log_state)
 ),
@@ -36,9 +36,9 @@ numbered as materialized (
     from fresh
 ),
 inserted as (
-    insert into hooks_relay.events (source, sequence, received_at, event_id, dedupe_key, delivery_id, event_type,
+    insert into hooks_relay.events (source, sequence, received_at, event_id, dedupe_key, provider_id, event_type,
         provider_timestamp, method, target, headers, exact, remote_addr, body, body_sha256, verified_scheme)
-    select source, sequence, at, event_id, dedupe_key, delivery_id, event_type,
+    select source, sequence, at, event_id, dedupe_key, provider_id, event_type,
         provider_timestamp, method, target, headers, exact, remote_addr, body, body_sha256, verified_scheme
     from numbered
     where is_new

@@ -52,7 +52,7 @@ moved as (
     returning h.source, i.ordinals, i.last_sequence as before
 ),
 stored as (
-    insert into hooks_relay.events (source, sequence, received_at, event_id, dedupe_key, delivery_id, event_type,
+    insert into hooks_relay.events (source, sequence, received_at, event_id, dedupe_key, provider_id, event_type,
         provider_timestamp, method, target, headers, exact, remote_addr, body, body_sha256, verified_scheme)
     select source, before + number, statement_timestamp(), $2[n], $3[n], ($5::text[])[n], ($6::text[])[n],
         ($7::timestamptz[])[n], ($8::text[])[n], ($9::bytea[])[n], ($10::bytea[])[n], ($11::bool[])[n], ($12::inet[])[n],

@@ -1,5 +1,5 @@
 -- Records a duplicate of event $2 of source $1. $3 is the provider if its late duplicates request a redelivery,
--- otherwise null. A duplicate that ingest itself requested (delivery id $4) is an ordinary one: the event came another
+-- otherwise null. A duplicate that ingest itself requested (provider's id $4) is an ordinary one: the event came another
 -- way meanwhile.
 -- Returns whether the event is redelivered; null if nobody requested it.
 with requested as materialized (
@@ -7,7 +7,7 @@ with requested as materialized (
         select
         from hooks_relay.redelivery_requests
         where source = $1
-            and delivery_id = $4
+            and provider_id = $4
             and requested_at > clock_timestamp() - interval '30 minutes'
     ) as by_ingest
 )

@@ -31,21 +31,21 @@ hooks_core::statements! {
             not_before = clock_timestamp() + $6::float8 * interval '1 second', ran_at = clock_timestamp(),
             is_manual = $7, unstored_pages = $8
          where source = $1";
-    /// Which of the delivery ids $2 are in the log. $3 is earlier than the arrival of any of them.
+    /// Which of the provider's ids $2 are in the log. $3 is earlier than the arrival of any of them.
     pub IN_LOG =
-        "select distinct delivery_id
+        "select distinct provider_id
          from hooks_relay.events
-         where source = $1 and delivery_id = any($2::text[]) and received_at >= $3";
+         where source = $1 and provider_id = any($2::text[]) and received_at >= $3";
     /// Which of the deliveries $2 of source $1 were requested three times.
     pub ABANDONED =
-        "select delivery_id from hooks_relay.redelivery_requests
-         where source = $1 and delivery_id = any($2::text[]) and request_count >= 3";
+        "select provider_id from hooks_relay.redelivery_requests
+         where source = $1 and provider_id = any($2::text[]) and request_count >= 3";
     /// Adds missing deliveries. With $5, earlier requests for them no longer count.
     pub ADD =
-        "insert into hooks_relay.redelivery_requests (source, delivery_id, attempt, delivered_at)
-         select $1, i.delivery_id, i.attempt, i.delivered_at
-         from unnest($2::text[], $3::text[], $4::timestamptz[]) i(delivery_id, attempt, delivered_at)
-         on conflict (source, delivery_id) do update
+        "insert into hooks_relay.redelivery_requests (source, provider_id, attempt, delivered_at)
+         select $1, i.provider_id, i.attempt, i.delivered_at
+         from unnest($2::text[], $3::text[], $4::timestamptz[]) i(provider_id, attempt, delivered_at)
+         on conflict (source, provider_id) do update
          set attempt = excluded.attempt, delivered_at = excluded.delivered_at, request_count = 0, requested_at = null,
              arrived = false
          where $5::bool";
@@ -53,14 +53,14 @@ hooks_core::statements! {
     pub ARRIVED =
         "update hooks_relay.redelivery_requests
          set arrived = true
-         where source = $1 and delivery_id = any($2::text[])";
+         where source = $1 and provider_id = any($2::text[])";
     /// Counts a request for a delivery before it is sent, so that the event cannot arrive earlier. $3 is -1 if the
     /// provider did not accept it. With $4, the delivery goes to the end of the queue, and counts as requested if it
     /// arrives.
     pub COUNT =
         "update hooks_relay.redelivery_requests
          set request_count = request_count + $3, requested_at = case when $4 then clock_timestamp() end
-         where source = $1 and delivery_id = $2";
+         where source = $1 and provider_id = $2";
     /// Providers repeat no deliveries that are older than a few days.
     pub PURGE =
         "delete from hooks_relay.redelivery_requests

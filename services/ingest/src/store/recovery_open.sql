@@ -1,7 +1,7 @@
 -- The next deliveries of source $1 to ask for, if they are newer than $2. Those that were never asked for come first,
 -- so that one whose request keeps failing blocks no others. Runs under the source's advisory lock.
 -- $3: an operator requested this run
-select delivery_id, attempt, delivered_at
+select provider_id, attempt, delivered_at
 from hooks_relay.redelivery_requests
 where source = $1 and delivered_at > $2 and not arrived and request_count < 3
     and (requested_at is null

@@ -136,11 +136,11 @@ impl Ingest {
         memory: Reservation,
         began: OffsetDateTime,
     ) -> Result<HttpResponse, IngestError> {
-        let delivery_id = event.delivery_id.clone().filter(|_| policy == DuplicatePolicy::Redelivery);
+        let provider_id = event.provider_id.clone().filter(|_| policy == DuplicatePolicy::Redelivery);
         match self.commit(event, Origin::Webhook(webhook), memory, began, Instant::now()).await {
             StoreOutcome::Stored { sequence } => Ok(acknowledge(source.verifier.ack(), sequence)),
             StoreOutcome::Duplicate { sequence } => {
-                let redelivery = self.duplicate(source, sequence, policy, delivery_id.as_deref()).await?;
+                let redelivery = self.duplicate(source, sequence, policy, provider_id.as_deref()).await?;
                 Ok(acknowledge(&source.duplicate_ack(sequence, redelivery), sequence))
             }
             StoreOutcome::NotStorable { .. } => Err(IngestError::NotStorable),
@@ -155,7 +155,7 @@ impl Ingest {
         source: &ReadySource,
         sequence: i64,
         policy: DuplicatePolicy,
-        delivery_id: Option<&str>,
+        provider_id: Option<&str>,
     ) -> Result<Redelivery, IngestError> {
         let duplicates = &self.side_tasks.duplicates;
         if policy != DuplicatePolicy::Redelivery {
@@ -163,7 +163,7 @@ impl Ingest {
             return Ok(Redelivery::NotRequested);
         }
         let provider = source.verifier.preset().unwrap_or(&source.name);
-        duplicates.redeliver(&source.name, sequence, provider, delivery_id).await.map_err(|reason| {
+        duplicates.redeliver(&source.name, sequence, provider, provider_id).await.map_err(|reason| {
             log::warn!(source = source.name.as_ref(), sequence; "cannot redeliver the event: {reason}");
             IngestError::Unavailable
         })

@@ -120,7 +120,7 @@ impl Ingest {
             event_id,
             dedupe_key,
             window_seconds,
-            delivery_id: verified.delivery_id,
+            provider_id: verified.delivery_id,
             event_type: verified.event_type,
             provider_timestamp: verified.timestamp,
             verified_scheme: verified.scheme,

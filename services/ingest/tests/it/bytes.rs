@@ -14,7 +14,7 @@ async fn assert_stored(stage: &Stage, nasty: &Nasty, sequence: i64) {
     let row = stage
         .db
         .query_one(
-            "select method, target, headers, body, exact, body_sha256 = sha256(body), delivery_id
+            "select method, target, headers, body, exact, body_sha256 = sha256(body), provider_id
              from events where source = 'hub' and sequence = $1",
             &[&sequence],
         )

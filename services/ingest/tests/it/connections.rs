@@ -15,7 +15,7 @@ async fn all_exact(stage: &Stage, count: i64) {
         .db
         .query_one(
             "select count(*), count(*) filter (where exact and convert_from(headers, 'UTF8')
-                like 'Host:localhost' || E'\\n' || 'X-MARK:' || delivery_id || E'\\nx-mark:again\\n%')
+                like 'Host:localhost' || E'\\n' || 'X-MARK:' || provider_id || E'\\nx-mark:again\\n%')
              from events where source = 'hub'",
             &[],
         )
@@ -86,7 +86,7 @@ async fn pipelined_requests_are_answered_in_order_and_keep_their_heads() {
         assert_eq!((response.status, sequence(&response)), (200, number));
     }
     all_exact(&stage, 40).await;
-    let mixed = "select count(*) from events where body <> convert_to(delivery_id, 'UTF8')";
+    let mixed = "select count(*) from events where body <> convert_to(provider_id, 'UTF8')";
     assert_eq!(stage.db.query_one(mixed, &[]).await.get::<_, i64>(0), 0);
 }
 

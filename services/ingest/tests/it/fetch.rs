@@ -366,8 +366,8 @@ async fn sns_subscription_is_confirmed_and_its_events_are_stored() {
     assert_eq!(confirmed[0].target(), "/?Action=ConfirmSubscription&Token=t0ken");
     assert_eq!(subscribed.post(&notification()).await.status, 200);
     let row =
-        subscribed.db.query_one("select delivery_id, event_type, provider_timestamp from events", &[]).await;
-    assert_eq!(row.get::<_, &str>("delivery_id"), "22b80b92-fdea-4c2c-8f9d-bdfb0c7bf324");
+        subscribed.db.query_one("select provider_id, event_type, provider_timestamp from events", &[]).await;
+    assert_eq!(row.get::<_, &str>("provider_id"), "22b80b92-fdea-4c2c-8f9d-bdfb0c7bf324");
     assert_eq!(row.get::<_, &str>("event_type"), "Notification");
     assert_eq!(server.requests_to(PEM).len(), 1, "one certificate for both");
     subscribed.running.stop().await;

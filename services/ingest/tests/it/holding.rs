@@ -98,7 +98,7 @@ fn counts(report: &Value) -> [Option<u64>; 3] {
 /// The providers' ids of a source's events, in the order of the log.
 async fn ids(db: &TestDb, source: &str) -> Vec<String> {
     let rows =
-        db.query("select delivery_id from events where source = $1 order by sequence", &[&source]).await;
+        db.query("select provider_id from events where source = $1 order by sequence", &[&source]).await;
     rows.iter().map(|row| row.get(0)).collect()
 }
 

@@ -47,7 +47,7 @@ async fn shared_batch_acknowledges_each_event_with_its_own_number() {
     }));
     let responses = in_one_batch(&stage, &proxy, 900, requests).await;
     for (id, response) in ids.iter().zip(&responses) {
-        let row = stage.db.query_one("select sequence, body from events where delivery_id = $1", &[id]).await;
+        let row = stage.db.query_one("select sequence, body from events where provider_id = $1", &[id]).await;
         assert_eq!((row.get("sequence"), row.get("body")), (sequence(response), id.as_bytes()));
     }
     let shared =
@@ -115,7 +115,7 @@ async fn locked_head_does_not_hold_up_the_other_sources_of_its_batch() {
 #[tokio::test]
 async fn rejected_value_does_not_fail_the_other_sources_of_its_batch() {
     let (stage, proxy) = behind_a_proxy(1).await;
-    stage.db.execute("alter table events add check (source <> 'hub' or delivery_id::int >= 0)", &[]).await;
+    stage.db.execute("alter table events add check (source <> 'hub' or provider_id::int >= 0)", &[]).await;
     let requests = async { futures_util::join!(to_hub(&stage, "x"), to_hub(&stage, "1"), stage.store("1")) };
     let (bad, good, other) = in_one_batch(&stage, &proxy, 4, requests).await;
     assert_eq!((bad.status, sequence(&good), other), (500, 2, 3));

@@ -132,7 +132,7 @@ async fn committed_event_is_moved_and_one_of_a_rolled_back_transaction_is_not() 
         headers => '{\"X-Region\": \"eu\"}')";
     let id: String = client.query_one(sql, &[]).await.expect("published").get(0);
     wait_stored(&stage, 1).await;
-    let sql = "select event_id, event_type, delivery_id, convert_from(headers, 'UTF8'), body,
+    let sql = "select event_id, event_type, provider_id, convert_from(headers, 'UTF8'), body,
         body_sha256 = sha256(body) from events where source = 'shop'";
     let row = stage.db.query_one(sql, &[]).await;
     assert_eq!(

@@ -41,7 +41,7 @@ fn harmless(number: usize) -> (Vec<u8>, String) {
 }
 
 async fn ids(stage: &Stage) -> BTreeSet<String> {
-    stage.db.query("select delivery_id from events", &[]).await.iter().map(|row| row.get(0)).collect()
+    stage.db.query("select provider_id from events", &[]).await.iter().map(|row| row.get(0)).collect()
 }
 
 #[tokio::test]
@@ -108,7 +108,7 @@ const REJECTING_TRIGGER: &str = "
         raise exception 'rejected' using errcode = TG_ARGV[0];
     end $$;
     create trigger reject before insert on events for each row
-        when (new.delivery_id = 'guilty') execute function reject('CODE');";
+        when (new.provider_id = 'guilty') execute function reject('CODE');";
 
 #[tokio::test]
 async fn rejected_value_fails_only_its_own_event() {

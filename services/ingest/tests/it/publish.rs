@@ -47,7 +47,7 @@ async fn published_event_is_stored_as_written() {
     let row = stage
         .db
         .query_one(
-            "select event_id, event_type, delivery_id, convert_from(headers, 'UTF8'), convert_from(body, 'UTF8'),
+            "select event_id, event_type, provider_id, convert_from(headers, 'UTF8'), convert_from(body, 'UTF8'),
                  convert_from(target, 'UTF8'), body_sha256 = sha256(body)
              from events where source = 'billing'",
             &[],

@@ -102,7 +102,7 @@ async fn thousand_events_of_an_outage_arrive_once() {
     let row = stage
         .db
         .query_one(
-            "select count(distinct delivery_id), (select count(*) from replay_requests) from events",
+            "select count(distinct provider_id), (select count(*) from replay_requests) from events",
             &[],
         )
         .await;
@@ -178,7 +178,7 @@ async fn command_fetches_delivered_stripe_events_that_the_log_has_lost_oldest_fi
     stripe.mark_delivered();
     let fetched = recover_from(&stage, "pay", &["--since", "2h"]).await;
     assert_eq!(fetched.stdout.trim(), "250 sent, 0 in the log, 250 fetched", "{fetched:?}");
-    let stored = stage.db.query_one("select array_agg(delivery_id order by sequence) from events", &[]).await;
+    let stored = stage.db.query_one("select array_agg(provider_id order by sequence) from events", &[]).await;
     assert_eq!(stored.get::<_, Vec<String>>(0), ids);
 }
 
@@ -278,7 +278,7 @@ async fn stripe_events_are_fetched_signed_and_marked() {
     assert_eq!(counted.stdout.trim(), "250 sent, 0 in the log, 250 missing", "{counted:?}");
     let fetched = recover_from(&stage, "pay", &["--since", "2h"]).await;
     assert_eq!(fetched.stdout.trim(), "250 sent, 0 in the log, 250 fetched", "{fetched:?}");
-    let sql = "select delivery_id, event_type, headers, body from events order by sequence desc limit 1";
+    let sql = "select provider_id, event_type, headers, body from events order by sequence desc limit 1";
     let event = stage.db.query_one(sql, &[]).await;
     assert_eq!((event.get::<_, &str>(0), event.get::<_, &str>(1)), ("evt_249", "invoice.paid"));
     let headers = String::from_utf8(event.get("headers")).expect("text");
@@ -435,7 +435,7 @@ async fn thousand_stripe_events_arrive_once_while_stripe_retries() {
     until(TIMEOUT, "the first fetched event", async || stage.count("pay").await > 0).await;
     stripe.retry(stage.address).await;
     wait_for_run(&stage.db).await;
-    let row = stage.db.query_one("select count(*), count(distinct delivery_id) from events", &[]).await;
+    let row = stage.db.query_one("select count(*), count(distinct provider_id) from events", &[]).await;
     assert_eq!((row.get::<_, i64>(0), row.get::<_, i64>(1)), (1000, 1000));
 }
 

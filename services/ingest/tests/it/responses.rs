@@ -44,7 +44,7 @@ async fn metadata_of_a_verified_request_is_stored() {
     let headers = sign::standard_webhooks(STANDARD_WEBHOOKS_SECRET, "msg_9", at, body);
     stage.post("plain", &headers, body).await;
     stage.post("bare", &bare(body), body).await;
-    let sql = "select delivery_id, event_type, extract(epoch from provider_timestamp)::bigint, method,
+    let sql = "select provider_id, event_type, extract(epoch from provider_timestamp)::bigint, method,
             convert_from(target, 'UTF8'), host(remote_addr), body, body_sha256 = sha256(body), event_id,
             abs(extract(epoch from now() - received_at)) < 60
         from events where source = $1";

@@ -66,10 +66,6 @@ impl Rig {
         let keyring = Keyring::parse(&key.into()).expect("a key");
         json!(hooks_core::encrypted_settings::open(&keyring, row.get(0), row.get(1)).expect("settings"))
     }
-
-    async fn protocol(&self) -> i32 {
-        self.app.db.query_one("select version from claim_protocol", &[]).await.get(0)
-    }
 }
 
 fn new(mut settings: Value) -> Value {
@@ -201,7 +197,7 @@ async fn mask_keeps_a_secret_unless_it_would_go_to_a_new_origin() {
     ] {
         assert_rejected(&rig.call("PATCH", &path, changes).await, 422, &parts);
     }
-    // The previous build would change the URL like this.
+    // The database also rejects a new URL with the same credentials.
     let client = rig.app.db.client_for("inspector").await;
     let error = client.execute("update hooks_relay.push_subscriptions set url = $1", &[&moved]).await;
     assert!(format!("{error:?}").contains("has encrypted settings"), "{error:?}");
@@ -248,28 +244,13 @@ async fn invalid_settings_are_rejected_when_created_and_when_edited() {
 }
 
 #[tokio::test]
-async fn claim_protocol_is_raised_while_a_subscription_needs_it() {
+async fn deleted_subscription_keeps_no_credentials() {
     let rig = Rig::start().await;
-    let first = rig.create(json!({"where": "type=a"})).await;
-    assert_eq!(rig.protocol().await, 2);
-    let second = rig.create(json!({"headers": {"X-Key": "hunter2"}})).await;
-    assert_eq!(rig.protocol().await, 3);
-    rig.patch(&first, json!({"where": null})).await;
-    assert_eq!(rig.protocol().await, 3);
-    assert_eq!(rig.call("DELETE", &second, Value::Null).await.status, 204);
-    assert_eq!(rig.protocol().await, 1);
+    let path = rig.create(json!({"headers": {"X-Key": "hunter2"}})).await;
+    assert_eq!(rig.call("DELETE", &path, Value::Null).await.status, 204);
     let left =
         rig.app.db.query("select from push_subscriptions where encrypted_settings is not null", &[]).await;
     assert!(left.is_empty());
-    for (changes, protocol) in [
-        (json!({"preserve_path": true, "where": "type=a"}), 3),
-        (json!({"preserve_path": false}), 2),
-        (json!({"transform": SCRIPT}), 3),
-        (json!({"transform": null, "headers": {}, "where": null}), 1),
-    ] {
-        rig.patch(&first, changes.clone()).await;
-        assert_eq!(rig.protocol().await, protocol, "{changes}");
-    }
 }
 
 #[tokio::test]

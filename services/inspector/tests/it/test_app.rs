@@ -224,7 +224,7 @@ impl TestApp {
                      where d.source = $2 and d.day < (last_received_at at time zone 'UTC')::date
                          and d.last_sequence is null
                  )
-                 insert into events (source, sequence, received_at, event_id, dedupe_key, delivery_id, event_type, method,
+                 insert into events (source, sequence, received_at, event_id, dedupe_key, provider_id, event_type, method,
                      target, headers, exact, remote_addr, body, body_sha256)
                  select $2, last_sequence, last_received_at, 'evt_' || substr(md5(random()::text), 1, 26), '\\x00', $3, $4, 'POST',
                      $5, $6, true, '203.0.113.9', $7, sha256($7) from head";

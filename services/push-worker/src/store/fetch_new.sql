@@ -1,6 +1,6 @@
 -- Loads the events that fan_out.sql has passed, before the worker knows which: for each of the subscriptions $1, at most $3 after
 -- its former cursor $2. Each event comes once. $4 to $6 and the columns are those of fetch_events.sql.
-select e.source, e.sequence, e.received_at, e.event_id, e.delivery_id, e.event_type, e.provider_timestamp, e.method,
+select e.source, e.sequence, e.received_at, e.event_id, e.provider_id, e.event_type, e.provider_timestamp, e.method,
     e.target, e.headers, e.exact, e.remote_addr, e.body_sha256, e.verified_scheme, e.erased_at is not null as is_erased,
     case when octet_length(e.body) <= $6 then e.body else '' end as body,
     case when octet_length(e.body) > $6 then octet_length(e.body) end as missing

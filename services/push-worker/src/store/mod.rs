@@ -104,7 +104,7 @@ hooks_core::statements! {
     ANNOUNCE = "select hooks_relay.append_system_event($1, $2, $3, $4, $5, $6) as number";
     /// Finds counted events that may be stored now.
     SUPPRESSED =
-        "select subscription_id as subscription, kind, details->>'reason' as reason from hooks_relay.system_notices
+        "select subject as subscription, kind, details->>'reason' as reason from hooks_relay.system_notices
          where suppressed > 0 and announced_at < now() - interval '1 minute'
          limit 100";
 }

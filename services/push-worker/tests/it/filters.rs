@@ -157,7 +157,7 @@ async fn events_are_not_passed_under_another_filter_cursor_or_state() {
     };
     assert_eq!(pass(old, 0, PROTOCOL_VERSION).await, 0, "the filter has changed");
     assert_eq!(pass(new, 1, PROTOCOL_VERSION).await, 0, "the cursor was elsewhere");
-    assert_eq!(pass(new, 0, 1).await, 0, "filters need protocol 2");
+    assert_eq!(pass(new, 0, PROTOCOL_VERSION - 1).await, 0, "the protocol is older");
     subscriptions::pause(&rig.operator().await, &tester(), &id, None).await.expect("paused");
     assert_eq!((pass(new, 0, PROTOCOL_VERSION).await, filter().await), (0, None), "paused");
     subscriptions::resume(&rig.operator().await, &tester(), &id).await.expect("resumed");

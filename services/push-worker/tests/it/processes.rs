@@ -339,12 +339,9 @@ async fn wk16_nothing_is_sent_after_a_delete_or_pause_during_a_fan_out() {
 }
 
 #[tokio::test]
-async fn older_worker_claims_nothing_while_a_subscription_has_a_filter() {
+async fn older_worker_claims_nothing_while_the_database_needs_a_newer_protocol() {
     let rig = Rig::new().await;
     let receiver = Receiver::start().await;
-    let mut filtered = NewSubscription::new("filtered", SOURCE, &receiver.url("/"));
-    filtered.settings.r#where = Some(serde_json::json!({"type": "push"}));
-    let filtered = rig.subscribe_with(filtered).await;
     let file = ConfigFile::write(&rig.yaml(""));
     let old = faulty(&file, "old").start();
     old.wait_log("claim protocol", TIMEOUT).await;
@@ -371,7 +368,7 @@ async fn older_worker_claims_nothing_while_a_subscription_has_a_filter() {
         0,
         "the older worker claims nothing"
     );
-    subscriptions::delete(&rig.operator().await, &tester(), &filtered).await.expect("deleted");
+    rig.db.execute("update claim_protocol set version = 0", &[]).await;
     until(TIMEOUT, "the older worker to take over", async || rig.count("delivered").await == 21).await;
 }
 

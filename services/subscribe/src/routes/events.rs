@@ -101,7 +101,7 @@ async fn download_permit(context: &RequestContext) -> Result<OwnedSemaphorePermi
 
 fn summary(listed: Listed, locations: &Locations) -> EventSummary {
     EventSummary {
-        delivery_id: listed.delivery_id.unwrap_or_else(|| listed.event_id.clone()),
+        delivery_id: listed.provider_id.unwrap_or_else(|| listed.event_id.clone()),
         provider_timestamp: listed.provider_timestamp.map(Timestamp),
         received_at: listed.received_at.into(),
         event_id: listed.event_id,

@@ -36,7 +36,7 @@ pub struct Listed {
     pub sequence: i64,
     pub received_at: OffsetDateTime,
     pub event_id: String,
-    pub delivery_id: Option<String>,
+    pub provider_id: Option<String>,
     pub event_type: Option<String>,
     pub provider_timestamp: Option<OffsetDateTime>,
     pub method: String,

@@ -1,11 +1,11 @@
 -- Like list_newest, but oldest first.
-select sequence, received_at, event_id, delivery_id, event_type, provider_timestamp, method, target, body_sha256,
+select sequence, received_at, event_id, provider_id, event_type, provider_timestamp, method, target, body_sha256,
        octet_length(body)::bigint as body_bytes, host(remote_addr) as remote_addr
   from hooks_relay.events
  where source = $1 and sequence > $2 and sequence < $3 and received_at >= $4 and received_at < $5
    and erased_at is null
-   and ($7::text is null or delivery_id = $7
-        or ($9::text is not null and delivery_id is null and event_id = $9))
+   and ($7::text is null or provider_id = $7
+        or ($9::text is not null and provider_id is null and event_id = $9))
    and ($8::text is null or event_type = $8 or exists (
         -- A batch has several types, and $8 can have several patterns.
         select from string_to_table(event_type, ', ') as listed_type, string_to_table($8, ',') as pattern

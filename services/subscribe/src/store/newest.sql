@@ -2,12 +2,12 @@
 -- bodies and headers reach $7 bytes. Omits bodies above $6 bytes. Reads one partition.
 select (select credentials from hooks_relay.sources where name = $1),
     (select scheme_headers from hooks_relay.sources where name = $1),
-       source, sequence, received_at, event_id, delivery_id, event_type, provider_timestamp, method, target,
+       source, sequence, received_at, event_id, provider_id, event_type, provider_timestamp, method, target,
        headers, exact, remote_addr,
        case when body_bytes > $6::bigint then ''::bytea else body end as body, body_sha256, body_bytes,
        false as stale, erased_at is not null as is_erased
   from (select facts.*, sum(weight) over (order by sequence desc rows unbounded preceding) - weight as before
-          from (select source, sequence, received_at, event_id, delivery_id, event_type, provider_timestamp,
+          from (select source, sequence, received_at, event_id, provider_id, event_type, provider_timestamp,
                        method, target, headers, exact, remote_addr, body, body_sha256, erased_at,
                        octet_length(body)::bigint as body_bytes,
                        case when octet_length(body) > $6::bigint then octet_length(headers) * 3

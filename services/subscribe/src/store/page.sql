@@ -4,12 +4,12 @@
 -- plans, locks and reads one partition.
 select (select credentials from hooks_relay.sources where name = $1),
     (select scheme_headers from hooks_relay.sources where name = $1),
-       source, sequence, received_at, event_id, delivery_id, event_type, provider_timestamp, method, target,
+       source, sequence, received_at, event_id, provider_id, event_type, provider_timestamp, method, target,
        case when stale then ''::bytea else headers end as headers, exact, remote_addr,
        case when stale or body_bytes > $6::bigint then ''::bytea else body end as body, body_sha256, body_bytes, stale,
        erased_at is not null as is_erased
   from (select facts.*, sum(weight) over (order by sequence rows unbounded preceding) - weight as before
-          from (select source, sequence, received_at, event_id, delivery_id, event_type, provider_timestamp,
+          from (select source, sequence, received_at, event_id, provider_id, event_type, provider_timestamp,
                        method, target, headers, exact, remote_addr, body, body_sha256, erased_at,
                        octet_length(body)::bigint as body_bytes,
                        coalesce(provider_timestamp < $7::timestamptz, false) as stale,

@@ -77,7 +77,7 @@ async fn no_statement_plans_more_than_two_of_four_hundred_partitions() {
 async fn delivery_id_filter_uses_the_index() {
     let db = TestDb::create().await;
     db.execute(
-        "insert into events (source, sequence, received_at, event_id, dedupe_key, delivery_id, method, target,
+        "insert into events (source, sequence, received_at, event_id, dedupe_key, provider_id, method, target,
                 headers, exact, body, body_sha256)
             select 'render', n, now(), 'evt_' || n, '', 'msg_' || n, 'POST', '', '', true, '', ''
                 from generate_series(1, 5000) n",
@@ -95,5 +95,5 @@ async fn delivery_id_filter_uses_the_index() {
     let rows = connection.query(&explain, &[]).await.expect("explain");
     let plan: Vec<String> = rows.iter().map(|row| row.get(0)).collect();
     let condition = plan.iter().find(|line| line.contains("Index Cond")).expect("an index");
-    assert!(condition.contains("delivery_id"), "{plan:#?}");
+    assert!(condition.contains("provider_id"), "{plan:#?}");
 }

@@ -2,6 +2,7 @@
 //! for the socket, TLS, the login and the session's settings together (ADR 27).
 
 use super::hosts::Server;
+use super::schema::IS_OF_EARLIER_BUILD;
 use super::silence::Watchdog;
 use super::url::Role;
 use super::{CHANNEL, ConnectError, Connection, ConnectionOptions, HostError, Target};
@@ -14,6 +15,7 @@ use tokio_postgres::{AsyncMessage, Client, Error, SimpleQueryMessage};
 
 /// How long a dropped connection may take to send what it has, and to say goodbye.
 const LINGER: Duration = Duration::from_secs(1);
+const IS_READ_ONLY: &str = "show transaction_read_only";
 
 /// The payloads of notifications. Unbounded, because the connection must never wait for its reader.
 pub type Notifications = mpsc::UnboundedReceiver<String>;
@@ -62,7 +64,7 @@ async fn search(
                     read_only = Some(opened).filter(|_| target.role == Role::PreferPrimary);
                     HostError::ReadOnly
                 }
-                Ok(Err(error)) => HostError::Rejected(error),
+                Ok(Err(error)) => error,
                 Err(_) => {
                     hosts.was_silent(&server);
                     HostError::Silent(limit)
@@ -79,9 +81,9 @@ async fn open(
     target: &Target,
     server: &Server,
     options: &ConnectionOptions,
-) -> Result<(Connection, Notifications), Error> {
-    let (client, mut driver) =
-        target.config(server, options.application_name).connect(target.tls.clone()).await?;
+) -> Result<(Connection, Notifications), HostError> {
+    let config = target.config(server, options.application_name);
+    let (client, mut driver) = config.connect(target.tls.clone()).await.map_err(HostError::Rejected)?;
     let (notify, notifications) = mpsc::unbounded_channel();
     let (in_use, dropped) = oneshot::channel::<()>();
     let drive = async move {
@@ -114,17 +116,28 @@ async fn open(
             () = linger => {}
         }
     });
-    let is_read_only = is_read_only(&client, &options.settings()).await?;
+    let begin = format!("{}; {IS_OF_EARLIER_BUILD}; {IS_READ_ONLY}", options.settings());
+    let answers = client.simple_query(&begin).await.map_err(HostError::Rejected)?;
+    let [is_read_only, is_of_earlier_build] = last_answers(&answers);
+    // Without a connection, no task of any program can change that database.
+    if is_of_earlier_build {
+        return Err(HostError::EarlierBuild);
+    }
     let watchdog = Watchdog::new(target, server, options, task.abort_handle(), in_use);
     Ok((Connection::new(client, watchdog, is_read_only), notifications))
 }
 
-/// Asks whether the server is read-only. Runs the statements `before` in the same round trip.
-pub(super) async fn is_read_only(client: &Client, before: &str) -> Result<bool, Error> {
-    let messages = client.simple_query(&format!("{before}; show transaction_read_only")).await?;
-    let last_value = messages.iter().rev().find_map(|message| match message {
+/// Asks whether the server is read-only.
+pub(super) async fn is_read_only(client: &Client) -> Result<bool, Error> {
+    let [is_read_only] = last_answers(&client.simple_query(IS_READ_ONLY).await?);
+    Ok(is_read_only)
+}
+
+/// The Boolean values of the last rows, from the last one backwards.
+fn last_answers<const N: usize>(messages: &[SimpleQueryMessage]) -> [bool; N] {
+    let mut values = messages.iter().rev().filter_map(|message| match message {
         SimpleQueryMessage::Row(row) => row.try_get(0).ok().flatten(),
         _ => None,
     });
-    Ok(last_value == Some("on"))
+    std::array::from_fn(|_| matches!(values.next(), Some("on" | "t")))
 }

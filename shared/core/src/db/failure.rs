@@ -1,6 +1,7 @@
 //! Classifies database errors by what the caller can do about them.
 
 use super::describe;
+use super::schema::EARLIER_BUILD;
 use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
@@ -39,6 +40,8 @@ pub enum HostError {
     ReadOnly,
     #[error("the server is not a standby")]
     NotStandby,
+    #[error("{EARLIER_BUILD}")]
+    EarlierBuild,
 }
 
 /// Why no host gave a connection: each host with its reason. Cheap to clone.
@@ -64,6 +67,11 @@ impl ConnectError {
     pub fn is_login_rejected(&self) -> bool {
         let others = [SqlState::INVALID_CATALOG_NAME, SqlState::INSUFFICIENT_PRIVILEGE];
         self.codes().any(|code| code.code().starts_with("28") || others.contains(code))
+    }
+
+    /// Whether the database is from a build that this one cannot upgrade.
+    pub fn is_of_earlier_build(&self) -> bool {
+        self.0.iter().any(|(_, failure)| matches!(failure, HostError::EarlierBuild))
     }
 
     /// Whether every host responds, but none accepts writes.
@@ -102,7 +110,7 @@ impl StoreError {
     /// Whether this can end without a change to the relay's settings, rights or schema, as it does in a failover.
     pub fn is_outage(&self) -> bool {
         match self {
-            StoreError::Connect(error) => !error.is_login_rejected(),
+            StoreError::Connect(error) => !error.is_login_rejected() && !error.is_of_earlier_build(),
             StoreError::Unusable(_) => false,
             _ => !matches!(self.failure(), Failure::BadValue | Failure::Other),
         }

@@ -81,7 +81,7 @@ impl bb8::ManageConnection for Manager {
             return Err(());
         }
         let unchecked = Unchecked(connection);
-        let checked = timeout(CHECK_LIMIT, is_read_only(&connection.client, "")).await;
+        let checked = timeout(CHECK_LIMIT, is_read_only(&connection.client)).await;
         std::mem::forget(unchecked);
         let is_read_only = checked.map_err(|_| connection.watchdog.give_up())?.map_err(drop)?;
         // Another host may have taken over the role.

@@ -3,10 +3,27 @@
 use super::connection::Connection;
 
 /// The newest migration that this build knows.
-pub const SCHEMA_VERSION: i32 = 10;
+pub const SCHEMA_VERSION: i32 = 5;
 
 /// The claim protocol of this build (law L12 in services/push-worker/README.md).
-pub const PROTOCOL_VERSION: i32 = 3;
+pub const PROTOCOL_VERSION: i32 = 1;
+
+/// What to do about a database that a build from before the first release has created.
+pub const EARLIER_BUILD: &str = "the database is from an earlier build of hooks, and cannot be upgraded. To start again \
+    without its data, drop the database, create it again, and run `hooksctl migrate`. With Compose, run \
+    `docker compose down --volumes`, then `docker compose up`. With `hooksctl dev`, run `rm -r $(realpath .hooks/pg)`";
+
+/// Whether that is the case. Those builds had their own version numbers, first in `public`, and no repeatable files. This
+/// reads only the catalog, so it needs no rights. An application's table `schema_versions` does not count.
+pub(super) const IS_OF_EARLIER_BUILD: &str = "select exists (
+        select from pg_class c
+        join pg_namespace n on n.oid = c.relnamespace
+        join pg_attribute a on a.attrelid = c.oid
+        where n.nspname in ('hooks_relay', 'public') and c.relname = 'schema_versions' and a.attname = 'oldest_build'
+    ) and not exists (
+        select from pg_class c
+        join pg_namespace n on n.oid = c.relnamespace
+        where n.nspname = 'hooks_relay' and c.relname = 'repeatable_files')";
 
 /// Whether the schema fits this build.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -30,10 +47,9 @@ impl SchemaState {
     pub fn complaint(&self) -> Option<String> {
         match self {
             SchemaState::Fits => None,
-            SchemaState::Missing => Some(
-                "the database has no schema hooks_relay; run `hooksctl migrate` to create it or to upgrade"
-                    .to_owned(),
-            ),
+            SchemaState::Missing => {
+                Some("the database has no schema hooks_relay; run `hooksctl migrate` to create it".to_owned())
+            }
             SchemaState::TooOld { database } => Some(format!(
                 "the database schema has version {database}, but this build needs version {SCHEMA_VERSION}; run `hooksctl migrate`"
             )),
@@ -46,7 +62,10 @@ impl SchemaState {
 
 crate::statements! {
     EXISTS = "select to_regclass('hooks_relay.schema_versions') is not null as exists";
-    VERSION = "select version, oldest_build from hooks_relay.schema_versions order by version desc limit 1";
+    VERSION =
+        "select version, oldest_build,
+             (select coalesce(max(version), 0) from hooks_relay.schema_versions where completed_at is not null) as completed
+         from hooks_relay.schema_versions order by version desc limit 1";
 }
 
 /// Checks whether the schema fits this build.
@@ -59,6 +78,11 @@ pub async fn check_schema(connection: &Connection) -> Result<SchemaState, tokio_
         return Ok(SchemaState::Missing);
     }
     let Some(row) = connection.row(VERSION, &[]).await? else { return Ok(SchemaState::Missing) };
+    // A migration commits before the functions and the grants that belong to it.
+    let completed: i32 = row.get("completed");
+    if completed < SCHEMA_VERSION {
+        return Ok(SchemaState::TooOld { database: completed });
+    }
     Ok(compare(row.get("version"), row.get("oldest_build"), SCHEMA_VERSION))
 }
 

@@ -1,6 +1,6 @@
 //! Generates `schema.md` from the catalog of a migrated database.
 
-use crate::migrations::{self, Migration};
+use crate::migrations::{self, SqlFile};
 use hooks_testkit::db::TestDb;
 use hooks_testkit::generated::{assert_section_current, table};
 
@@ -18,18 +18,14 @@ async fn schema_reference_is_current() {
     let db = TestDb::create().await;
     let client = db.client().await;
     client.batch_execute("set search_path = hooks_relay; set timezone = 'UTC'").await.expect("settings");
-    let migrations = migrations::all();
+    let files = migrations::all();
     let relations = client.query(RELATIONS, &[]).await.expect("the relations");
     let (views, tables): (Vec<_>, Vec<_>) = relations.iter().partition(|row| row.get("is_view"));
     assert_section_current("schema.md", "tables", &tables.into_iter().map(table_section).collect::<String>());
 
     let views = views.into_iter().map(|row| {
         let (name, grants): (&str, Vec<&str>) = (row.get("name"), row.get("grants"));
-        [
-            format!("`{name}`"),
-            grants.join("; "),
-            defined_in(&migrations, &format!("view hooks_relay.{name} ")),
-        ]
+        [format!("`{name}`"), grants.join("; "), defined_in(&files, "view", name)]
     });
     assert_section_current("schema.md", "views", &table(["view", "granted to", "defined in"], views));
 
@@ -40,7 +36,7 @@ async fn schema_reference_is_current() {
             format!("`{name}({arguments})`"),
             if row.get("prosecdef") { "owner" } else { "caller" }.to_owned(),
             row.get("callers"),
-            defined_in(&migrations, &format!("function hooks_relay.{name}(")),
+            defined_in(&files, "function", name),
         ]
     });
     let head = ["function", "runs as", "granted to", "defined in"];
@@ -53,11 +49,10 @@ fn table_section(row: &Row) -> String {
     format!("### {}\n\n```text\n{}\n```\n\n", row.get::<_, &str>("name"), parts.join("\n\n"))
 }
 
-/// A link to the last migration that creates or replaces `object`, such as `view hooks_relay.token_rights `.
-fn defined_in(migrations: &[Migration], object: &str) -> String {
-    let statements = [format!("create {object}"), format!("create or replace {object}")];
-    let found =
-        migrations.iter().rfind(|migration| statements.iter().any(|text| migration.sql.contains(text)));
-    let Migration { version, file, .. } = found.unwrap_or_else(|| panic!("no migration creates {object}"));
-    format!("[{version:04}](../../../migrations/{file})")
+/// A link to the file that defines a view or a function.
+fn defined_in(files: &[SqlFile], kind: &str, name: &str) -> String {
+    let object = (kind, format!("hooks_relay.{name}"));
+    let found = files.iter().find(|file| file.objects().contains(&object));
+    let path = &found.unwrap_or_else(|| panic!("no file defines the {kind} {name}")).path;
+    format!("[{}](../../../migrations/{path})", path.trim_start_matches("repeatable/"))
 }

@@ -18,7 +18,7 @@ use std::time::Duration;
 
 /// Send stored events again
 ///
-/// EVENTS are numbers of a source: demo/17, demo/5..9 (both included) or demo/5..9,17. With --last or --delivery-id it
+/// EVENTS are numbers of a source: demo/17, demo/5..9 (both included) or demo/5..9,17. With --last or --provider-id it
 /// is only the source.
 ///
 /// With --to, the events are sent from here, whatever their age. Old events have old signatures: add --sign-with if the
@@ -54,9 +54,9 @@ pub struct Args {
     /// All events of the source within this time
     #[arg(long, value_parser = parse_last, group = "which", value_name = "DURATION")]
     last: Option<Duration>,
-    /// All events with this delivery id
+    /// All events with this provider's id
     #[arg(long, group = "which", value_name = "ID")]
-    delivery_id: Option<String>,
+    provider_id: Option<String>,
     #[command(flatten)]
     matching: Where,
     #[command(flatten)]
@@ -102,7 +102,7 @@ impl Which {
             (events, more) => events.as_ref().or(more.as_ref()),
         };
         let query = EventQuery { order: Some(Order::OldestFirst), ..EventQuery::default() };
-        match (events, args.last, &args.delivery_id) {
+        match (events, args.last, &args.provider_id) {
             (Some(events), None, None) => Ok(Which::Events(events.clone())),
             (None, Some(last), None) => {
                 let from = ago(last).map_err(|error| CommandError::usage(format!("--last: {error}")))?;
@@ -112,7 +112,7 @@ impl Which {
                 Ok(Which::Found(Box::new(EventQuery { delivery_id: Some(id.clone()), ..query })))
             }
             (None, None, None) => Err(CommandError::usage(format!(
-                "say which events to send: {source}/17, {source}/5..9, --last 2h or --delivery-id ID"
+                "say which events to send: {source}/17, {source}/5..9, --last 2h or --provider-id ID"
             ))),
             _ => Err(several()),
         }
@@ -139,7 +139,7 @@ impl Which {
             Which::Events(events) if events.count() == 1 => format!("there is no event {source}/{events}"),
             Which::Events(events) => format!("there are no events {source}/{events}"),
             Which::Found(query) => match &query.delivery_id {
-                Some(id) => format!("{source} has no event with the delivery id {}", printable(id)),
+                Some(id) => format!("{source} has no event with the provider's id {}", printable(id)),
                 None => format!("{source} has received nothing within that time"),
             },
         }

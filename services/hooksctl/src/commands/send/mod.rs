@@ -42,7 +42,7 @@ pub struct Args {
     /// The other fields of the sample stay the same. Use --data to send other fields.
     #[arg(long = "type", value_name = "TYPE")]
     event_type: Option<String>,
-    /// Delivery id [default: a new one]
+    /// Provider's id [default: a new one]
     ///
     /// For most providers, a duplicate needs the same id and the same body. Samples contain the time, so add --data.
     #[arg(long, value_name = "ID")]

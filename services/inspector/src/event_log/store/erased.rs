@@ -9,7 +9,7 @@ use time::OffsetDateTime;
 hooks_core::statements! {
     /// The event $2 of source $1, received in [$3, $4), if it was erased.
     SHOW =
-        "select source, sequence, received_at, event_id, delivery_id, event_type, provider_timestamp, method,
+        "select source, sequence, received_at, event_id, provider_id, event_type, provider_timestamp, method,
              target, headers, exact, remote_addr, body, body_sha256, erased_at
          from hooks_relay.events
          where source = $1 and sequence = $2 and received_at >= $3 and received_at < $4 and erased_at is not null";

@@ -19,7 +19,7 @@ hooks_core::statements! {
     SEARCH = include_str!("search.sql");
     /// The event $2 of source $1, received in [$3, $4). A body larger than $5 bytes is omitted.
     SHOW =
-        "select source, sequence, received_at, event_id, delivery_id, event_type, provider_timestamp, method,
+        "select source, sequence, received_at, event_id, provider_id, event_type, provider_timestamp, method,
              target, headers, exact, remote_addr,
              case when octet_length(body) > $5::bigint then ''::bytea else body end as body, body_sha256,
              octet_length(body)::bigint as body_bytes
@@ -33,7 +33,7 @@ hooks_core::statements! {
     PUSH = include_str!("push.sql");
     /// The events of source $1 after sequence $2 and up to $3, received in [$4, $5).
     AFTER =
-        "select source, sequence, received_at, event_id, delivery_id, event_type, provider_timestamp, method,
+        "select source, sequence, received_at, event_id, provider_id, event_type, provider_timestamp, method,
              target, remote_addr, erased_at, body_sha256,
              octet_length(body)::bigint as body_bytes
          from hooks_relay.events
@@ -48,7 +48,7 @@ pub struct EventRow {
     pub sequence: i64,
     pub received_at: OffsetDateTime,
     pub event_id: String,
-    pub delivery_id: Option<String>,
+    pub provider_id: Option<String>,
     pub event_type: Option<String>,
     pub provider_timestamp: Option<OffsetDateTime>,
     pub method: String,
@@ -64,9 +64,9 @@ impl EventRow {
         ListPosition { at: self.received_at, source: self.source.clone(), sequence: self.sequence }
     }
 
-    /// The provider's delivery id, else the relay's event id.
+    /// The provider's id, else the relay's event id.
     pub fn delivery_id(&self) -> &str {
-        self.delivery_id.as_deref().unwrap_or(&self.event_id)
+        self.provider_id.as_deref().unwrap_or(&self.event_id)
     }
 
     /// The ids by which a search finds the event.

@@ -1,12 +1,12 @@
 -- The newest events of source $1 before sequence $2 that were received in [$3, $4), newest first. Stops after $5
 -- events, or when their bodies reach $6 bytes; the first event is always returned. Leaves out erased events.
-select source, sequence, received_at, event_id, delivery_id, event_type, provider_timestamp, method, target,
+select source, sequence, received_at, event_id, provider_id, event_type, provider_timestamp, method, target,
     headers, exact,
     remote_addr, body, body_sha256
 from (
     select e.*, sum(octet_length(e.body)) over (order by e.sequence desc rows unbounded preceding) as bytes
     from (
-        select source, sequence, received_at, event_id, delivery_id, event_type, provider_timestamp, method,
+        select source, sequence, received_at, event_id, provider_id, event_type, provider_timestamp, method,
             target, headers,
             exact, remote_addr, body, body_sha256
         from hooks_relay.events

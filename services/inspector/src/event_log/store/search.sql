@@ -19,7 +19,7 @@ from (
     ) newest
 ) hit
 cross join lateral (
-    select e.source, e.sequence, e.received_at, e.event_id, e.delivery_id, e.event_type, e.provider_timestamp, e.method,
+    select e.source, e.sequence, e.received_at, e.event_id, e.provider_id, e.event_type, e.provider_timestamp, e.method,
         e.target, e.remote_addr, e.erased_at, e.body_sha256, octet_length(e.body)::bigint as body_bytes, e.headers,
         case when $6 then e.body else ''::bytea end as body
     from hooks_relay.events e

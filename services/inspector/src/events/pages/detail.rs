@@ -77,7 +77,7 @@ fn facts(context: &RequestContext, data: &EventData) -> Markup {
         format!("{} {}", event.method, context.state.schemes.shown_target(&event.source, &event.target));
     html! { div.card { dl.facts {
         dt { "Event id" } dd { (copyable("event-id", &event.event_id)) }
-        dt { "Delivery id" } dd { (copyable("delivery-id", event.delivery_id())) }
+        dt { "Provider's id" } dd { (copyable("provider-id", event.delivery_id())) }
         dt { "Request" } dd { (copyable("request", &request)) }
         dt { "SHA-256" } dd { (copyable("sha256", &hex::encode(&event.body_sha256))) }
         dt { "Provider's time" } dd { (full_or(event.provider_timestamp, "none given")) }

@@ -38,7 +38,7 @@ pub async fn show(context: &RequestContext, source: &str, sequence: i64) -> Resu
             }
             div.card { dl.facts {
                 dt { "Event id" } dd { (copyable("event-id", &event.event_id)) }
-                dt { "Delivery id" } dd { (copyable("delivery-id", event.delivery_id())) }
+                dt { "Provider's id" } dd { (copyable("provider-id", event.delivery_id())) }
                 dt { "Provider's time" } dd { (full_or(event.provider_timestamp, "none given")) }
                 dt { "Erased" } dd { (full(erased_at)) }
             } }

@@ -117,7 +117,7 @@ async fn index_block(state: &State, db: &Connection, source: &str) -> Result<boo
 }
 
 fn terms(row: &index::Raw, locations: &Locations) -> Vec<search::Term> {
-    let ids = [&row.event_id, row.delivery_id.as_ref().unwrap_or(&row.event_id)].map(String::as_str);
+    let ids = [&row.event_id, row.provider_id.as_ref().unwrap_or(&row.event_id)].map(String::as_str);
     let event = Event {
         event_type: row.event_type.as_deref(),
         method: "",

@@ -19,7 +19,7 @@ hooks_core::statements! {
     /// The events of source $1 after sequence $2 that were received in [$3, $4), oldest first, at most $5, with bodies
     /// up to $6 bytes.
     PAGE =
-        "select sequence, event_id, delivery_id, event_type, target, headers,
+        "select sequence, event_id, provider_id, event_type, target, headers,
              octet_length(body) <= $6::bigint as has_body,
              case when octet_length(body) > $6::bigint then ''::bytea else body end as body
          from hooks_relay.events
@@ -94,7 +94,7 @@ pub async fn behind(db: &Connection, among: Among<'_>) -> Result<Vec<Unindexed>,
 pub struct Raw {
     pub sequence: i64,
     pub event_id: String,
-    pub delivery_id: Option<String>,
+    pub provider_id: Option<String>,
     pub event_type: Option<String>,
     pub target: Vec<u8>,
     pub headers: Vec<u8>,

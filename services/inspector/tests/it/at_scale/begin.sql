@@ -26,5 +26,5 @@ end $$;
 -- Secondary indexes are created after the data, as the migrations define them.
 create table fixture.indexes as
 select c.relname as name, replace(pg_get_indexdef(c.oid), ' ON ONLY ', ' ON ') as definition
-from pg_class c where c.relname in ('events_by_dedupe_prefix', 'events_by_delivery_id');
-drop index events_by_dedupe_prefix, events_by_delivery_id;
+from pg_class c where c.relname in ('events_by_dedupe_prefix', 'events_by_provider_id');
+drop index events_by_dedupe_prefix, events_by_provider_id;

@@ -1,5 +1,5 @@
 -- Creates a million events over twenty days.
-insert into events (source, sequence, received_at, event_id, dedupe_key, delivery_id, event_type, provider_timestamp,
+insert into events (source, sequence, received_at, event_id, dedupe_key, provider_id, event_type, provider_timestamp,
     method, target, headers, exact, remote_addr, body, body_sha256)
 select m.source, n, began + n * (interval '20 days' / m.events), 'evt_' || m.source || n, '\x00',
     'd-' || m.source || '-' || n, p.kind, null, 'POST', convert_to('/ingest/' || m.source, 'UTF8'), p.headers, true,

@@ -17,7 +17,7 @@ begin
     select * into head from source_heads where source = src for no key update;
     at := greatest(head.last_received_at, coalesce(arrived, clock_timestamp()));
     today := (at at time zone 'UTC')::date;
-    insert into events (source, sequence, received_at, event_id, dedupe_key, delivery_id, event_type,
+    insert into events (source, sequence, received_at, event_id, dedupe_key, provider_id, event_type,
             provider_timestamp, method, target, headers, exact, body, body_sha256)
         values (src, head.last_sequence + 1, at, 'evt_' || src || (head.last_sequence + 1),
             sha256(convert_to(src || (head.last_sequence + 1), 'UTF8')), delivery, kind, signed_at, 'POST',

@@ -1,0 +1,269 @@
+-- Alerts: the events that the relay publishes about itself on the source `hooks.system`.
+
+-- System events -------------------------------------------------------------------------------------------------------
+
+-- `1 minute`, `3 deliveries`.
+create or replace function hooks_relay.pluralize(n bigint, singular text, plural text) returns text language sql immutable
+    return n || ' ' || case n when 1 then singular else plural end;
+
+-- The message of `ingest.recovered`.
+create or replace function hooks_relay.outage_text(data jsonb) returns text language sql stable as $$
+    select concat_ws(' ',
+        format('An ingest process could not store events for %s: %s.', case
+            when seconds < 120 then hooks_relay.pluralize(seconds, 'second', 'seconds')
+            when seconds < 7200 then seconds / 60 || ' minutes' else seconds / 3600 || ' hours' end, data->>'error'),
+        case when stored > 0 then format('It held and then stored %s.', hooks_relay.pluralize(stored, 'webhook', 'webhooks')) end,
+        case when dropped + not_held = 0 then 'No webhook was lost.' else format(
+            'It dropped %s and could not hold %s. They were sent to %s%s between %s and %s UTC. '
+            'Unless the provider retries, resend them from its delivery log.',
+            hooks_relay.pluralize(dropped, 'webhook', 'webhooks'), not_held,
+            (select string_agg(format('%s (%s)', l->>'source', l->>'count'), ', ') from jsonb_array_elements(lost) l),
+            ' and ' || nullif(lost_sources - jsonb_array_length(lost), 0) || ' more',
+            to_char(lost_since at time zone 'UTC', 'YYYY-MM-DD HH24:MI:SS'),
+            to_char((lost_until + interval '0.999999 seconds') at time zone 'UTC', 'YYYY-MM-DD HH24:MI:SS')) end)
+    from jsonb_to_record(data) as d(seconds bigint, stored bigint, dropped bigint, not_held bigint, lost jsonb,
+        lost_sources int, lost_since timestamptz, lost_until timestamptz)
+$$;
+
+-- The message of a system event. `name` is that of the subscription, source or outbox.
+create or replace function hooks_relay.system_event_text(type text, name text, occurrences int, data jsonb) returns text
+    language sql stable as $$
+    select translate(case type
+        when 'subscription.failing' then format('Subscription %s has been failing for %s: %s. %s waiting.',
+            name, span, coalesce(error, 'no request succeeds'),
+            hooks_relay.pluralize((data->>'pending')::bigint, 'event is', 'events are'))
+        when 'subscription.recovered' then format(
+            'Subscription %s has recovered after %s. Waiting events are being sent.', name, span)
+        when 'subscription.disabled' then format(
+            'Subscription %s was disabled: %s. Its events wait until you resume it.',
+            name, case data->>'reason'
+                when 'gone' then 'the receiver responded with 410 Gone'
+                when 'failing' then 'no request has succeeded for too long'
+                else data->>'reason' end)
+        when 'delivery.failed' then format('%s to subscription %s failed for good: %s.',
+            hooks_relay.pluralize(occurrences, 'delivery', 'deliveries'), name, coalesce(error, case data->>'reason'
+                when 'expired' then 'the event is no longer stored'
+                else 'workers stopped while they were sending it' end))
+        when 'backlog.expired' then format('%s expired before subscription %s received them.',
+            hooks_relay.pluralize(occurrences, 'event', 'events'), name)
+        when 'source.rejecting' then format(
+            'Source %s has rejected %s requests and accepted none for %s. The last one got %s (%s).',
+            name, data->>'rejected', span, data->>'status', error)
+        when 'source.silent' then format('Source %s has received no event for %s.', name, span)
+        when 'source.recovered' then format('Source %s receives events again.', name)
+        when 'outbox.stalled' then format('Outbox %s has been stalled for %s: %s.', name, span, error)
+        when 'outbox.recovered' then format('Outbox %s has recovered after %s.', name, span)
+        when 'recovery.failed' then format(
+            'Missed events of source %s cannot be recovered: %s.', name, data->>'problem')
+        when 'recovery.skipped' then format('Some missed events of source %s were not recovered. '
+            'Run `hooksctl sources recover %1$s` to ask for them anyway.', name)
+        when 'ingest.recovered' then hooks_relay.outage_text(data)
+        else format('%s: %s', type, name)
+    -- Chat services read mentions and links in angle brackets, and errors can quote other people's servers.
+    end, '<>', '()')
+    from rtrim(data->>'error', '.') as error,
+        lateral (select floor(extract(epoch from now() - (data->>'since')::timestamptz) / 60)::bigint as minutes) m,
+        lateral (select case when minutes < 120 then hooks_relay.pluralize(greatest(minutes, 1), 'minute', 'minutes')
+            when minutes < 2880 then minutes / 60 || ' hours' else minutes / 1440 || ' days' end as span) s
+$$;
+
+-- Appends an event to `hooks.system` and returns its number. After a promotion, it stores nothing and returns null
+-- until ingest has raised the heads. `subject` is the id of a subscription, or the name of a source or an outbox.
+create or replace function hooks_relay.store_system_event(
+    subject text, type text, event_id text, data jsonb, occurrences int, public_url text)
+    returns bigint language plpgsql as $$
+declare
+    subscription hooks_relay.push_subscriptions;
+    head hooks_relay.source_heads;
+    stored_at timestamptz;
+    content bytea;
+begin
+    if (select timeline <> hooks_relay.current_timeline() from hooks_relay.log_state) then
+        return null;
+    end if;
+    select * into subscription from hooks_relay.push_subscriptions
+    where id = subject and type !~ '^(source|outbox|recovery)\.';
+    select * into strict head from hooks_relay.source_heads where source = 'hooks.system' for no key update;
+    stored_at := greatest(head.last_received_at, clock_timestamp());
+    select convert_to((jsonb_strip_nulls(jsonb_build_object(
+        'type', type, 'text', concat_ws(' ',
+            hooks_relay.system_event_text(type, coalesce(subscription.name, subject), occurrences, data), link),
+        'link', link, 'subscription_id', subscription.id, 'subscription', subscription.name,
+        'source', coalesce(subscription.source, data->>'source'), 'outbox', data->>'outbox', 'count', occurrences,
+        'at', to_char(stored_at at time zone 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS.US"Z"')))
+            || jsonb_build_object('data', data))::text, 'UTF8')
+    into content
+    from (select public_url || coalesce('/push/' || subscription.id, '/sources/' || (data->>'source'), '/') as link) l;
+    insert into hooks_relay.events (source, sequence, received_at, event_id, dedupe_key, event_type, method, target,
+        headers, exact, body, body_sha256)
+    values ('hooks.system', head.last_sequence + 1, stored_at, store_system_event.event_id,
+        sha256(convert_to(store_system_event.event_id, 'UTF8')), type, 'POST', '/hooks.system',
+        convert_to('Content-Type:application/json' || E'\n', 'UTF8'), true, content, sha256(content));
+    update hooks_relay.source_heads set last_sequence = head.last_sequence + 1, last_received_at = stored_at
+    where source = 'hooks.system';
+    if not exists (
+        select from hooks_relay.event_days d
+        where d.source = 'hooks.system' and d.day = (stored_at at time zone 'UTC')::date)
+    then
+        update hooks_relay.event_days d set last_sequence = greatest(head.last_sequence, d.first_sequence)
+        where d.source = 'hooks.system' and d.last_sequence is null;
+        insert into hooks_relay.event_days (source, day, first_sequence)
+        values ('hooks.system', (stored_at at time zone 'UTC')::date, head.last_sequence + 1);
+    end if;
+    return head.last_sequence + 1;
+end
+$$;
+revoke execute on function hooks_relay.store_system_event from public;
+
+-- Like store_system_event, but at most once a minute for each subject and kind. Occurrences in between are counted and
+-- reported with the next event. With 0 `occurrences`, it only reports those.
+create or replace function hooks_relay.append_system_event(
+    subject text, kind text, event_id text, details jsonb, occurrences int default 1, public_url text default null)
+    returns bigint language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
+declare
+    notice hooks_relay.system_notices;
+    number bigint;
+begin
+    insert into hooks_relay.system_notices (subject, kind)
+    values (append_system_event.subject, append_system_event.kind) on conflict do nothing;
+    select * into strict notice from hooks_relay.system_notices n
+    where n.subject = append_system_event.subject and n.kind = append_system_event.kind for update;
+    notice.suppressed := notice.suppressed + occurrences;
+    notice.details := coalesce(append_system_event.details, notice.details);
+    if notice.suppressed > 0 and notice.announced_at <= clock_timestamp() - interval '1 minute' then
+        number := hooks_relay.store_system_event(subject, notice.kind, event_id, notice.details, notice.suppressed,
+            public_url);
+    end if;
+    if number is not null then
+        select clock_timestamp(), 0, null into notice.announced_at, notice.suppressed, notice.details;
+    end if;
+    update hooks_relay.system_notices n
+    set announced_at = notice.announced_at, suppressed = notice.suppressed, details = notice.details
+    where n.subject = append_system_event.subject and n.kind = notice.kind;
+    return number;
+end
+$$;
+revoke execute on function hooks_relay.append_system_event from public;
+
+-- Incidents -----------------------------------------------------------------------------------------------------------
+
+create or replace view hooks_relay.failing_subscriptions as
+select c.subscription_id, s.name, c.source, c.failing_since, c.last_failure_at, c.last_status, c.last_error,
+    (select behind from hooks_relay.subscription_backlog b where b.subscription_id = c.subscription_id) + (
+        select count(*) from hooks_relay.deliveries d
+        where d.subscription_id = c.subscription_id and d.state in ('pending', 'processing')) as pending
+from hooks_relay.subscription_cursors c
+join hooks_relay.push_subscriptions s on s.id = c.subscription_id
+where c.state = 'active' and c.failing_since is not null
+    -- Operators may have cancelled the only delivery that failed.
+    and (c.last_failure_at > greatest(now(), c.failing_since + interval '10 minutes') - interval '5 minutes' or exists (
+        select from hooks_relay.deliveries d
+        where d.subscription_id = c.subscription_id and d.state in ('pending', 'processing')));
+
+-- The incidents that must be opened or closed now, with the type and the data of their event.
+create or replace view hooks_relay.incident_changes as
+with open as (
+    select * from hooks_relay.incidents where closed_at is null
+),
+problems (kind, subject, since, data) as (
+    select 'subscription.failing', subscription_id, failing_since,
+        jsonb_build_object('status', last_status, 'error', last_error, 'pending', pending)
+    from hooks_relay.failing_subscriptions f
+    where failing_since <= now() - interval '5 minutes'
+        and not exists (select from open where kind = 'subscription.failing' and subject = f.subscription_id)
+    union all
+    select 'source.rejecting', r.source, r.first_at,
+        jsonb_build_object('source', r.source, 'rejected', r.requests, 'status', r.last_status, 'error', r.last_reason)
+    from hooks_relay.source_rejections r
+    join hooks_relay.source_heads h on h.source = r.source
+    where r.requests >= 3 and r.first_at <= now() - interval '5 minutes'
+        and h.last_received_at > 'epoch' and h.last_received_at < r.first_at
+        and not exists (
+            select from hooks_relay.incidents i
+            where i.kind = 'source.rejecting' and i.subject = r.source and i.opened_at > now() - interval '1 day')
+    union all
+    select 'source.silent', o.name, greatest(h.last_received_at, o.expected_since),
+        jsonb_build_object('source', o.name, 'expect_every_seconds', extract(epoch from o.expect_every)::bigint)
+    from hooks_relay.sources o
+    join hooks_relay.source_heads h on h.source = o.name
+    where greatest(h.last_received_at, o.expected_since) < now() - o.expect_every
+    union all
+    select 'outbox.stalled', name, o.healthy_at, jsonb_build_object('outbox', name, 'error', p.problem)
+    from hooks_relay.outboxes o
+    join hooks_relay.outbox_problems('{}') p using (name)
+    where p.problem is not null and o.healthy_at <= now() - interval '5 minutes'
+)
+select kind, subject, since, kind as type, data
+from problems t
+where not exists (select from open o where o.kind = t.kind and o.subject = t.subject)
+union all
+select kind, subject, since, 'subscription.recovered', '{}'
+from open
+join hooks_relay.subscription_cursors c on c.subscription_id = subject
+where kind = 'subscription.failing' and c.recovered_at > since and c.failing_since is distinct from since
+union all
+select kind, subject, since, 'source.recovered', jsonb_build_object('source', subject, 'after', kind)
+from open
+join hooks_relay.source_heads h on h.source = subject
+where kind in ('source.rejecting', 'source.silent') and h.last_received_at > since
+union all
+select kind, subject, since, 'outbox.recovered', jsonb_build_object('outbox', subject)
+from open
+join hooks_relay.outboxes o on o.name = subject
+where kind = 'outbox.stalled' and o.healthy_at > since;
+
+-- Opens or closes one incident and stores its event. Returns the event's type and subject, or null if nothing changed.
+create or replace function hooks_relay.report_incident(event_id text, public_url text) returns text
+    language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
+declare
+    change hooks_relay.incident_changes;
+begin
+    if not exists (select from hooks_relay.incident_changes) then
+        return null;
+    end if;
+    -- Workers take turns, and the next statement sees what the previous one has reported.
+    perform from hooks_relay.source_heads where source = 'hooks.system' for no key update;
+    select * into change from hooks_relay.incident_changes order by since limit 1;
+    if not found or hooks_relay.store_system_event(change.subject, change.type, event_id,
+        change.data || jsonb_build_object('since', change.since), 1, public_url) is null
+    then
+        return null;
+    elsif change.type = change.kind then
+        insert into hooks_relay.incidents (kind, subject, since, opened_at)
+        values (change.kind, change.subject, change.since, now())
+        on conflict (kind, subject) do update
+        set since = excluded.since, opened_at = excluded.opened_at, closed_at = null;
+    else
+        update hooks_relay.incidents set closed_at = now() where kind = change.kind and subject = change.subject;
+    end if;
+    return change.type || ' ' || change.subject;
+end
+$$;
+revoke execute on function hooks_relay.report_incident from public;
+
+-- Outages of the database (ADR 27) ------------------------------------------------------------------------------------
+
+-- Why ingest cannot store events now. A server in that state may accept no writes, so each process puts the cause into the
+-- name of a session. Only roles that may store events count.
+create or replace view hooks_relay.store_problems as
+select distinct split_part(application_name, ': ', 2) as problem
+from pg_stat_activity
+where datname = current_database() and application_name like 'hooks-ingest cannot store: %'
+    and has_table_privilege(usesysid, 'hooks_relay.events', 'insert');
+
+-- Stores the event `ingest.recovered`, unless an earlier call has stored this id.
+create or replace function hooks_relay.report_outage(event_id text, data jsonb, public_url text) returns void
+    language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
+begin
+    perform from hooks_relay.source_heads where source = 'hooks.system' for no key update;
+    if exists (select from hooks_relay.find_duplicates(
+        '{hooks.system}', array[event_id], array[sha256(convert_to(event_id, 'UTF8'))], '{86400}'))
+    then
+        return;
+    end if;
+    if hooks_relay.store_system_event(data->>'instance', 'ingest.recovered', event_id, data, 1, public_url) is null then
+        raise 'the heads have not been raised since the promotion';
+    end if;
+end
+$$;
+revoke execute on function hooks_relay.report_outage from public;

@@ -1,0 +1,201 @@
+-- The event log: sequence numbers, partitions, duplicates and counts.
+
+-- Sequence numbers ----------------------------------------------------------------------------------------------------
+
+-- Starts the head of a new source at the floor.
+create or replace function hooks_relay.start_at_floor()
+    returns trigger language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
+declare
+    -- With the lock, either this sees the floor of a concurrent raise_heads(), or that sees this head.
+    lowest bigint := (select floor from hooks_relay.log_state for share);
+begin
+    if lowest > new.last_sequence then
+        update hooks_relay.source_heads set last_sequence = lowest where source = new.source;
+        insert into hooks_relay.sequence_gaps (source, numbers)
+        values (new.source, int8range(new.last_sequence, lowest, '(]'))
+        on conflict do nothing;
+    end if;
+    return null;
+end
+$$;
+revoke execute on function hooks_relay.start_at_floor from public;
+create or replace trigger start_at_floor after insert on hooks_relay.source_heads
+for each row execute function hooks_relay.start_at_floor();
+
+-- A promoted standby or a restored backup may lack the last commits, and would assign their numbers again. If the
+-- timeline has changed, or with `force`, this raises all heads once and returns true.
+--
+-- The lost log may have used any number, also for sources that this one has never seen, and another restore of the same
+-- backup may have raised them before. Only the clock exceeds all of these: no source stores an event per microsecond.
+create or replace function hooks_relay.raise_heads(force bool default false) returns bool
+    language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
+declare
+    state hooks_relay.log_state;
+begin
+    select * into state from hooks_relay.log_state for update;
+    if not force and coalesce(state.timeline = hooks_relay.current_timeline(), true) then
+        return false;
+    end if;
+    perform from hooks_relay.source_heads order by source for no key update;
+    state.floor := greatest(state.floor + 1, (extract(epoch from clock_timestamp()) * 1000000)::bigint);
+    insert into hooks_relay.sequence_gaps (source, numbers)
+    select source, int8range(last_sequence, greatest(last_sequence + 1000000, state.floor), '(]')
+    from hooks_relay.source_heads
+    on conflict do nothing;
+    update hooks_relay.source_heads set last_sequence = greatest(last_sequence + 1000000, state.floor);
+    update hooks_relay.log_state set timeline = hooks_relay.current_timeline(), floor = state.floor;
+    return true;
+end
+$$;
+revoke execute on function hooks_relay.raise_heads from public;
+
+-- Changes with every promotion and restore, and is never 0 on a primary. Readers drop their cached events when it
+-- changes, because the log may have lost them.
+create or replace function hooks_relay.log_version()
+    returns bigint language sql volatile security definer set search_path = pg_catalog, pg_temp as $$
+    select case when pg_is_in_recovery() then 0
+        else hashtextextended(concat(hooks_relay.current_timeline(), '/', floor), 0) | 1 end
+    from hooks_relay.log_state
+$$;
+
+-- Subscribe reads the replays after the last number that it has seen, which a promotion or a restore may have lost.
+create or replace function hooks_relay.keep_replay_numbers_rising() returns trigger language plpgsql as $$
+begin
+    new.last_number := greatest(new.last_number, (extract(epoch from clock_timestamp()) * 1000000)::bigint);
+    return new;
+end
+$$;
+create or replace trigger keep_replay_numbers_rising before update on hooks_relay.replay_head
+for each row execute function hooks_relay.keep_replay_numbers_rising();
+
+-- Events --------------------------------------------------------------------------------------------------------------
+
+-- Lets ingest create a partition. Push-workers create a week ahead every hour, but an installation may have none, or
+-- may have been stopped for longer. Of concurrent callers, the first one succeeds and the others get false.
+create or replace function hooks_relay.ensure_events_partition(day date) returns bool
+    language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
+declare
+    today date := (now() at time zone 'UTC')::date;
+begin
+    if day between today - 1 and today + 8 then
+        return hooks_relay.create_events_partition(day);
+    end if;
+    raise invalid_parameter_value using message = format('%s is not from yesterday to eight days ahead', day);
+exception when duplicate_table or unique_violation then
+    return false;
+end
+$$;
+revoke execute on function hooks_relay.ensure_events_partition from public;
+
+-- Returns the events of a batch that are in the log already; `ordinal` is their position in the arrays. The caller
+-- holds the locks of the heads, so the result is exact. With a window of 0 seconds only the same event counts, which
+-- ingest may try to store again within ten minutes.
+--
+-- Each call plans with the bounds as values, so it locks only the partitions within the widest window (ADR 4).
+-- `offset 0` keeps the other conditions out of the index search.
+create or replace function hooks_relay.find_duplicates(
+    source_names text[], event_ids text[], dedupe_keys bytea[], window_seconds bigint[])
+returns table (ordinal bigint, sequence bigint, received_at timestamptz, is_same_event bool)
+language plpgsql as $$
+declare
+    lower timestamptz;
+    upper timestamptz;
+begin
+    select clock_timestamp() - make_interval(secs => greatest(600, (select max(w) from unnest(window_seconds) w))),
+        max(h.last_received_at)
+    into lower, upper
+    from hooks_relay.source_heads h
+    where h.source = any(source_names);
+    lower := least(lower, upper - (clock_timestamp() - lower));
+    return query execute
+        'select i.ordinal, e.sequence, e.received_at, e.event_id = i.event_id
+        from unnest($1, $2, $3, $4) with ordinality as i(source, event_id, dedupe_key, window_seconds, ordinal)
+        join hooks_relay.source_heads h on h.source = i.source
+        cross join lateral (
+            select sequence, received_at, event_id
+            from (
+                select source, dedupe_key, sequence, received_at, event_id
+                from hooks_relay.events
+                where substr(dedupe_key, 1, 7) = substr(i.dedupe_key, 1, 7)
+                    and received_at >= $5
+                    and received_at <= $6
+                offset 0
+            ) found
+            where source = i.source
+                and dedupe_key = i.dedupe_key
+                and (event_id = i.event_id
+                    or received_at > greatest(h.last_received_at, clock_timestamp())
+                        - make_interval(secs => i.window_seconds))
+            order by event_id <> i.event_id, sequence
+            limit 1
+        ) e'
+        using source_names, event_ids, dedupe_keys, window_seconds, lower, upper;
+end
+$$;
+
+-- Returns the last sequence of a source that arrived before `cutoff`, within [low, high), or null. Arrival times of one
+-- source never decrease, so this is a binary search on the primary key.
+create or replace function hooks_relay.sequence_before(source_name text, low timestamptz, high timestamptz, cutoff timestamptz)
+    returns bigint language plpgsql stable as $$
+declare
+    first_left bigint;
+    last_left bigint;
+    middle bigint;
+    found_sequence bigint;
+    found_at timestamptz;
+    best bigint;
+begin
+    select e.sequence, e.received_at into last_left, found_at from hooks_relay.events e
+    where e.source = source_name and e.received_at >= low and e.received_at < high order by e.sequence desc limit 1;
+    if found_at < cutoff or last_left is null then
+        return last_left;
+    end if;
+    select e.sequence into first_left from hooks_relay.events e
+    where e.source = source_name and e.received_at >= low and e.received_at < high order by e.sequence limit 1;
+    while first_left <= last_left loop
+        middle := first_left + (last_left - first_left) / 2;
+        select e.sequence, e.received_at into found_sequence, found_at from hooks_relay.events e
+        where e.source = source_name and e.received_at >= low and e.received_at < high
+            and e.sequence >= middle and e.sequence <= last_left
+        order by e.sequence limit 1;
+        if found_sequence is null or found_at >= cutoff then
+            last_left := middle - 1;
+        else
+            best := found_sequence;
+            first_left := found_sequence + 1;
+        end if;
+    end loop;
+    return best;
+end
+$$;
+
+-- The numbers after `after`, up to and including `through`, that events of a source have or had.
+create or replace function hooks_relay.used_sequences(source_name text, after bigint, through bigint) returns int8multirange
+    language sql stable as $$
+    select int8multirange(int8range(after, greatest(after, through), '(]'))
+        - coalesce((select range_agg(numbers) from hooks_relay.sequence_gaps where source = source_name), '{}')
+$$;
+
+-- How many events there are or were in that range. Subtracting the numbers would count the gaps.
+create or replace function hooks_relay.count_events(source_name text, after bigint, through bigint) returns bigint
+    language plpgsql stable security definer set search_path = pg_catalog, pg_temp as $$
+begin
+    -- Every gap has at least a million numbers.
+    if through - after >= 1000000 then
+        return (select coalesce(sum(upper(r) - lower(r)), 0)
+            from unnest(hooks_relay.used_sequences(source_name, after, through)) r);
+    end if;
+    return greatest(through - after, 0);
+end
+$$;
+
+-- How many events of a source are stored after a sequence, which can be before the oldest one. Erased events are part
+-- of no backlog.
+create or replace function hooks_relay.count_after(source_name text, after bigint) returns bigint
+    language sql stable as $$
+    select hooks_relay.count_events(source_name, s.begins,
+            (select last_sequence from hooks_relay.source_heads where source = source_name))
+        - (select count(*) from hooks_relay.erased_events where source = source_name and sequence > s.begins)
+    from (select greatest(after, min(first_sequence) - 1) as begins
+        from hooks_relay.event_days where source = source_name) s
+$$;

@@ -1,0 +1,136 @@
+//! The repeatable files: the functions, views and triggers in `migrations/repeatable/` (ADR 28).
+
+use super::failed;
+use anyhow::{Result, bail};
+use hooks_core::db::{Connection, Failure, failure_kind, transaction};
+use sha2::{Digest as _, Sha256};
+use std::collections::BTreeSet;
+use std::time::{Duration, Instant};
+
+macro_rules! files {
+    ($($name:literal),*) => {
+        &[$(File {
+            path: concat!("repeatable/", $name, ".sql"),
+            sql: include_str!(concat!("../../../../migrations/repeatable/", $name, ".sql")),
+        }),*]
+    };
+}
+
+/// Applied before the migrations, which call them.
+pub const HELPERS: &[File] = files!["helpers"];
+/// Applied after the migrations. Each file may use those before it.
+pub const DEFINITIONS: &[File] = files!["log", "sources", "accounts", "push", "erasure", "alerts"];
+
+/// Services wait behind a lock request, so it is brief. It also ends before PostgreSQL looks for a deadlock.
+const LOCK_TIMEOUT: &str = "200ms";
+/// Lets the services catch up between two attempts.
+const PAUSE: Duration = Duration::from_millis(300);
+/// How long a table or a view may stay busy. `lock_for_migration()` has the same limit.
+const PATIENCE: Duration = Duration::from_secs(50);
+
+#[derive(Debug, Clone, Copy)]
+pub struct File {
+    /// Relative to `migrations/`.
+    pub path: &'static str,
+    sql: &'static str,
+}
+
+impl File {
+    fn checksum(&self) -> String {
+        hex::encode(Sha256::digest(self.sql))
+    }
+
+    /// The tables on which this file creates triggers.
+    fn trigger_tables(&self) -> impl Iterator<Item = &'static str> + use<> {
+        let triggers = self.sql.split("create or replace trigger ").skip(1);
+        triggers.filter_map(|text| text.split_whitespace().find(|word| word.starts_with("hooks_relay.")))
+    }
+}
+
+/// Those of `files` that the database does not have in this version.
+pub async fn changed(connection: &Connection, files: &[File]) -> Result<Vec<File>> {
+    let query = "select path, checksum from hooks_relay.repeatable_files";
+    let rows = connection.query(query, &[]).await.map_err(failed)?;
+    let applied: Vec<(&str, String)> = rows.iter().map(|row| (row.get(0), row.get(1))).collect();
+    Ok(files.iter().filter(|file| !applied.contains(&(file.path, file.checksum()))).copied().collect())
+}
+
+/// Applies the helpers if they have changed. Returns the paths of the applied files.
+pub async fn install_helpers(connection: &Connection) -> Result<Vec<String>> {
+    let create = "create table if not exists hooks_relay.repeatable_files (
+        path text primary key, checksum text not null, applied_at timestamptz not null default now())";
+    connection.batch_execute(create).await.map_err(failed)?;
+    apply(connection, HELPERS, "").await
+}
+
+/// Applies the changed files and the grants, and lets the services of this build become ready: all of this or nothing.
+/// Returns the paths of the applied files.
+///
+/// The grants run every time, because they also repair what a restore or new roles lack. They block no service.
+pub async fn complete(connection: &Connection, grants: Option<String>) -> Result<Vec<String>> {
+    let finish = format!(
+        "{}\nupdate hooks_relay.schema_versions set completed_at = now() where completed_at is null",
+        grants.unwrap_or_default()
+    );
+    apply(connection, DEFINITIONS, &finish).await
+}
+
+/// Runs the changed `files` and then `finish` in one transaction. Starts again if a lock is not free at once.
+async fn apply(connection: &Connection, files: &[File], finish: &str) -> Result<Vec<String>> {
+    let files = changed(connection, files).await?;
+    let paths: Vec<String> = files.iter().map(|file| file.path.to_owned()).collect();
+    let started = Instant::now();
+    while let Err(error) = transaction(connection, attempt(connection, &files, finish)).await {
+        if failure_kind(&error) != Failure::Contended {
+            return Err(failed(error).context("the functions, views and grants failed; they are unchanged"));
+        }
+        if started.elapsed() > PATIENCE {
+            bail!(
+                "a long transaction is using what {} defines; end it, then migrate again",
+                paths.join(" or ")
+            );
+        }
+        tokio::time::sleep(PAUSE).await;
+    }
+    Ok(paths)
+}
+
+async fn attempt(connection: &Connection, files: &[File], finish: &str) -> Result<(), tokio_postgres::Error> {
+    // A trigger conflicts with autovacuum, which yields only to a request that waits for `deadlock_timeout`. This mode
+    // blocks no service, so it can wait that long.
+    connection.batch_execute("set local lock_timeout = '5s'").await?;
+    let tables: BTreeSet<&str> = files.iter().flat_map(File::trigger_tables).collect();
+    for table in tables {
+        connection.batch_execute(&format!("lock table {table} in share update exclusive mode")).await?;
+    }
+    connection.batch_execute(&format!("set local lock_timeout = '{LOCK_TIMEOUT}'")).await?;
+    let record = "insert into hooks_relay.repeatable_files (path, checksum) values ($1, $2)
+        on conflict (path) do update set checksum = excluded.checksum, applied_at = now()";
+    for file in files {
+        connection.batch_execute(file.sql).await?;
+        connection.execute(record, &[&file.path, &file.checksum()]).await?;
+    }
+    connection.batch_execute(finish).await
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_repeatable_file_is_embedded() {
+        let folder = std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/../../migrations/repeatable"));
+        let entries = folder.expect("the folder").flatten();
+        let found: BTreeSet<_> =
+            entries.map(|entry| format!("repeatable/{}", entry.file_name().display())).collect();
+        assert_eq!(found, HELPERS.iter().chain(DEFINITIONS).map(|file| file.path.to_owned()).collect());
+    }
+
+    #[test]
+    fn tables_of_triggers_are_found() {
+        let sql = "create or replace view hooks_relay.v as select 1;
+            create or replace trigger t after update of a or delete
+            on hooks_relay.sources for each row execute function hooks_relay.f();";
+        assert_eq!(File { path: "", sql }.trigger_tables().collect::<Vec<_>>(), ["hooks_relay.sources"]);
+    }
+}
