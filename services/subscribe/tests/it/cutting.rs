@@ -1,6 +1,6 @@
 //! Reasons for which the service cuts streams, and how the other streams continue.
 
-use crate::support::{NewEvent, Relay, Setup, TIMEOUT, listen_with, mint, sequences};
+use crate::support::{NewEvent, Relay, Setup, TIMEOUT, lines_about, listen_with, mint, sequences};
 use hooks_core::service::Running as _;
 use hooks_core::token;
 use hooks_testkit::http::RawConnection;
@@ -9,12 +9,12 @@ use hooks_testkit::until;
 use std::time::{Duration, Instant};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn shutdown_cuts_every_stream_within_a_second() {
-    let relay = Relay::start().await;
-    relay.writer.append_quietly(&NewEvent::fresh()).await;
+async fn shutdown_cuts_every_stream_without_waiting_for_it() {
+    let relay = Setup { sources: &["stopping"], ..Setup::default() }.start().await;
+    relay.writer.append_quietly(&NewEvent { source: "stopping", ..NewEvent::fresh() }).await;
     let mut streams = Vec::new();
     for _ in 0..20 {
-        let mut stream = relay.listen("/subscribe/render?since=0").await;
+        let mut stream = relay.listen("/subscribe/stopping?since=0").await;
         sequences(&mut stream, 1).await;
         streams.push(stream);
     }
@@ -24,8 +24,11 @@ async fn shutdown_cuts_every_stream_within_a_second() {
     for stream in &mut streams {
         assert_eq!(stream.to_end(TIMEOUT).await.1, End::Cut);
     }
-    assert!(began.elapsed() < Duration::from_secs(1), "{:?}", began.elapsed());
     stopping.await.expect("stop");
+    // The server's shutdown timeout would also end the streams, but later, and without these lines.
+    let mut cuts = lines_about("reason", "shutdown");
+    cuts.retain(|line| line.fields.get("source").is_some_and(|source| source == "stopping"));
+    assert_eq!(cuts.len(), streams.len());
     assert!(began.elapsed() < Duration::from_secs(5), "{:?}", began.elapsed());
     assert!(RawConnection::try_connect(address).await.is_err());
 }

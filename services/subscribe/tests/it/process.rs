@@ -7,13 +7,16 @@ use hooks_testkit::http;
 use hooks_testkit::process::{self, Launch, Service, Signal};
 use hooks_testkit::sse::{End, Stream};
 use hooks_testkit::until;
-use std::time::{Duration, Instant};
 
 const YAML: &str = "sources:\n  render: {verifier: render, secret: \"${NOT_SET_HERE}\"}\n";
 
-async fn start(db: &TestDb, config: &ConfigFile) -> Service {
+fn launch(db: &TestDb, config: &ConfigFile) -> Launch {
     let (variable, url) = db.env_for("subscribe");
-    Launch::service("hooks-subscribe").config(config.path()).env(variable, url).start_ready(TIMEOUT).await
+    Launch::service("hooks-subscribe").config(config.path()).env(variable, url)
+}
+
+async fn start(db: &TestDb, config: &ConfigFile) -> Service {
+    launch(db, config).start_ready(TIMEOUT).await
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -24,13 +27,14 @@ async fn sigterm_cuts_streams_and_ends_the_process() {
     writer.append_quietly(&NewEvent::fresh()).await;
     // This service does not need the provider's secret, so the variable may be unset.
     let config = ConfigFile::write(YAML);
-    let service = start(&db, &config).await;
+    let service = launch(&db, &config).env("HOOKS_LOG_LEVEL", "debug").start_ready(TIMEOUT).await;
     let mut stream = Stream::open(service.address().await, "/subscribe/render", &token).await;
     assert_eq!(sequences(&mut stream, 1).await, [1]);
-    let began = Instant::now();
     service.signal(Signal::Term);
     assert_eq!(stream.to_end(TIMEOUT).await.1, End::Cut);
-    assert!(began.elapsed() < Duration::from_secs(1), "{:?}", began.elapsed());
+    // The server's shutdown timeout would also end the stream, but later, and without this line.
+    let cut = service.wait_log("stream cut", TIMEOUT).await;
+    assert!(cut.contains("shutdown"), "{cut}");
     assert!(service.wait_exit(TIMEOUT).await.success());
     assert!(!service.logs().contains(&token));
 }
