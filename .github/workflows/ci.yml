@@ -25,7 +25,7 @@ jobs:
       matrix:
         include:
           - steps: format workflows dependencies lint
-          - steps: tests
+          - steps: tests scale
           - steps: programs guides destinations sources failover download bench release
           - steps: browser api clients
           - steps: containers

@@ -1,4 +1,4 @@
-//! `mcp`: cursors, permissions, limits and errors. `tests/clients/` tests it with the official clients.
+//! `mcp`: cursors, permissions, limits and errors. `tests/e2e/mcp` tests it with the official clients.
 
 use std::process::Stdio;
 

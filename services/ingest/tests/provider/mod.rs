@@ -1,4 +1,5 @@
-//! Providers with the parts of their APIs that recover events. `tests/clients` compares them with the official clients.
+//! Providers with the parts of their APIs that recover events. `tests/e2e/providers` compares them with the official
+//! clients.
 
 pub mod github;
 pub mod stripe;

@@ -2,7 +2,6 @@
 
 mod access;
 mod access_table;
-mod at_scale;
 mod audit;
 mod bodies;
 mod credentials;

@@ -1,0 +1,187 @@
+//! Measures what every page and API route costs on a large database. The test calls all routes over HTTP while
+//! PostgreSQL logs the plan of every statement, so new statements are checked, too. It limits pages, partitions and
+//! scans. Times are only printed. `.ci/run scale` runs it.
+
+mod bounds;
+mod load;
+mod plans;
+#[path = "../it/test_app.rs"]
+#[allow(dead_code, reason = "the other tests use the rest")]
+mod test_app;
+mod walk;
+
+use crate::test_app::{As, Browser, TestApp};
+use hooks_inspector::http::access::Access;
+use hooks_inspector::http::route::Method;
+use hooks_inspector::routes::table;
+use hooks_testkit::db::TestDb;
+use hooks_testkit::until;
+use plans::mark;
+use serde_json::json;
+use std::time::Duration;
+use time::OffsetDateTime;
+use walk::{Places, requests};
+
+async fn places(app: &TestApp) -> Places {
+    let text = async |sql: &str| app.db.query_one(sql, &[]).await.get::<_, String>(0);
+    Places {
+        middle: text(
+            "select to_char(date_trunc('hour', now() at time zone 'UTC') - interval '10 days', 'YYYY-MM-DD\"T\"HH24:MI:SS\"Z\"')",
+        )
+        .await,
+        failed_delivery: text("select min(id) from deliveries where state = 'failed' and subscription_id <> 'sub_down'").await,
+        pending_delivery: text(
+            "select max(id) from deliveries where state = 'pending' and subscription_id = 'sub_replayed'",
+        )
+        .await,
+        user: text("select min(id::text) from users where email = 'person7@example.com'").await,
+        token: text("select min(id::text) from tokens where name = 'token 7'").await,
+    }
+}
+
+struct Walker<'a> {
+    app: &'a TestApp,
+    log: tokio_postgres::Client,
+}
+
+impl Walker<'_> {
+    async fn get(&self, caller: &Browser, name: &str, path: &str) -> String {
+        mark(&self.log, &format!("GET {path} as {name}")).await;
+        let response = self.app.get(As::Browser(caller), path).await;
+        assert!(
+            matches!(response.status, 200 | 303 | 404),
+            "GET {path}: {} {}",
+            response.status,
+            response.text()
+        );
+        response.text()
+    }
+
+    async fn send(&self, caller: &Browser, method: &str, path: &str, body: serde_json::Value) -> String {
+        mark(&self.log, &format!("{method} {path} {body}")).await;
+        let response = self.app.call(As::Browser(caller), method, path, body).await;
+        assert!(response.status < 300, "{method} {path}: {} {}", response.status, response.text());
+        response.text()
+    }
+
+    async fn leaf_through(&self, caller: &Browser, path: &str, pages: usize) {
+        let mut path = path.to_owned();
+        for _ in 0..pages {
+            let response: serde_json::Value =
+                serde_json::from_str(&self.get(caller, "admin", &path).await).expect("JSON");
+            let Some(next) = response["next"].as_str() else { return };
+            path = next.to_owned();
+        }
+    }
+}
+
+#[tokio::test]
+async fn requests_stay_cheap_with_a_million_events_and_half_a_million_deliveries() {
+    let db = load::load().await;
+    // The inspector takes its first sample at the start. The next one comes after the test has finished.
+    mark(&db.client().await, "the start").await;
+    let newest = async |db: &TestDb| {
+        let newest = db.query_one("select max(at) from samples", &[]).await;
+        newest.get::<_, OffsetDateTime>(0)
+    };
+    let before = newest(&db).await;
+    let app = TestApp::on(db, "").await;
+    until(Duration::from_secs(60), "the first sample", async || newest(&app.db).await > before).await;
+    let admin = app.user("admin", "ada@example.com", &[]).await;
+    let busy = app.user("member", "busy@example.com", &["alpha"]).await;
+    let quiet = app.user("member", "quiet@example.com", &["theta"]).await;
+    let places = places(&app).await;
+    let walker = Walker { app: &app, log: app.db.client().await };
+    for route in table().iter().filter(|route| route.method == Method::Get) {
+        if route.description.media == ["text/event-stream"] {
+            continue;
+        }
+        let paths = requests(route, &places)
+            .unwrap_or_else(|| panic!("GET {}: add its requests to walk.rs", route.path));
+        for path in paths {
+            walker.get(&admin, "admin", &path).await;
+            if route.access == Access::Reader && (!route.is_page() || route.path == "/") {
+                walker.get(&busy, "busy", &path).await;
+                walker.get(&quiet, "quiet", &path).await;
+            }
+        }
+    }
+    for path in
+        ["/api/events?limit=500", "/api/events?limit=500&source=alpha", "/api/events?type=star&limit=500"]
+    {
+        walker.leaf_through(&admin, path, 30).await;
+    }
+    let deep = format!("&limit=500&until={}", places.middle);
+    for path in ["/api/events?", "/api/events?source=alpha", "/api/events?type=star"] {
+        walker.leaf_through(&admin, &format!("{path}{deep}"), 5).await;
+    }
+    for path in [
+        "/api/deliveries?limit=500",
+        "/api/deliveries?subscription=sub_busy&limit=500",
+        "/api/deliveries?state=cancelled",
+        "/api/audit?outcome=rejected",
+        "/api/audit?limit=500",
+    ] {
+        walker.leaf_through(&admin, path, 5).await;
+    }
+    // A connection reads up to 3,200 pages of the catalog when it first plans a function. Chance decides which request
+    // gets such a connection, so expensive reads are measured a second time.
+    let failed = 44_000; // As set in begin.sql.
+    mark(&walker.log, "the repetitions").await;
+    let first = plans::read(app.db.cluster());
+    let mut repeated = Vec::new();
+    for (index, request) in first.iter().enumerate().filter(|(_, request)| bounds::exceeds(request, failed)) {
+        for (name, caller) in [("admin", &admin), ("busy", &busy), ("quiet", &quiet)] {
+            let path = request.label.strip_prefix("GET ");
+            if let Some(path) = path.and_then(|rest| rest.strip_suffix(&format!(" as {name}"))) {
+                walker.get(caller, name, path).await;
+                repeated.push(index);
+            }
+        }
+    }
+    change(&walker, &admin, &places).await;
+    mark(&walker.log, "the end").await;
+    let mut requests = plans::read(app.db.cluster());
+    for index in repeated.into_iter().rev() {
+        requests.remove(index);
+    }
+    bounds::report(&requests);
+    bounds::check(&requests, failed);
+}
+
+/// Bulk actions of operators.
+async fn change(walker: &Walker<'_>, admin: &Browser, places: &Places) {
+    let plan = |filter: serde_json::Value| {
+        let mut filter = filter;
+        filter["dry_run"] = json!(true);
+        filter
+    };
+    for filter in [
+        json!({}),
+        json!({"subscription": "sub_busy"}),
+        json!({"subscription": "sub_down", "status": 503}),
+        json!({"subscription": "sub_down", "status": 500}),
+        json!({"source": "beta"}),
+        json!({"from": places.middle}),
+        json!({"ids": [places.failed_delivery]}),
+    ] {
+        walker.send(admin, "POST", "/api/deliveries/retry", plan(filter)).await;
+    }
+    walker
+        .send(admin, "POST", "/api/deliveries/retry", json!({"subscription": "sub_down", "status": 503}))
+        .await;
+    walker
+        .send(admin, "POST", "/api/deliveries/retry", json!({"subscription": "sub_busy", "state": "pending"}))
+        .await;
+    for dry_run in [true, false] {
+        let input = json!({"subscription": "sub_replayed", "dry_run": dry_run});
+        walker.send(admin, "POST", "/api/deliveries/cancel", input).await;
+    }
+    let to = json!({"listeners": true, "push": "all"});
+    walker.send(admin, "POST", "/api/events/alpha/300000/replay", to).await;
+    let action = |id: &str, what: &str| format!("/api/deliveries/{id}/{what}");
+    walker.send(admin, "POST", &action(&places.failed_delivery, "retry"), serde_json::Value::Null).await;
+    walker.send(admin, "POST", &action(&places.failed_delivery, "cancel"), serde_json::Value::Null).await;
+    walker.send(admin, "POST", "/api/push-subscriptions/sub_busy/test", serde_json::Value::Null).await;
+    walker.send(admin, "DELETE", "/api/push-subscriptions/sub_paused", serde_json::Value::Null).await;
+}

@@ -1,0 +1,99 @@
+// Tests the inspector's pages in a real browser against a relay of real processes. Prints one line per step. The first
+// failure ends the test with code 1 and a screenshot.
+import assert from "node:assert/strict";
+import { copyFileSync, mkdirSync } from "node:fs";
+import { join } from "node:path";
+import { read } from "../kit/relay.mjs";
+import * as accounts from "./accounts.mjs";
+import * as browser from "./browser.mjs";
+import { earlyPage, everyPage, findings, history } from "./appearance.mjs";
+import * as deliveries from "./deliveries.mjs";
+import { fromAddressToRetry, providerEvents, searchBox, splitView } from "./events.mjs";
+import * as input from "./input.mjs";
+import * as list from "./list.mjs";
+import { Relay, receiver } from "./relay.mjs";
+import { connectProvider, manageWithoutScriptOrMouse } from "./sources.mjs";
+
+const shots = process.env.HOOKS_SHOTS ?? join(import.meta.dirname, "shots");
+const began = Date.now();
+const step = (text) => console.log(`${((Date.now() - began) / 1000).toFixed(1).padStart(6)}s  ${text}`);
+
+const relay = new Relay();
+/** For pages that exist only in the middle of a task. */
+const picture = async (on, name) => {
+  await on.screenshot({ path: join(shots, `${name}.png`) });
+  assert.deepEqual(await findings(on), [], name);
+};
+/** What the steps share. They add the paths of pages that they create. */
+const scenario = {
+  relay, step, picture, pushed: await receiver(500), forwarded: await receiver(200), accounting: await receiver(200),
+};
+
+/** The paths of all pages, each with its expected status. */
+async function paths() {
+  await browser.go(scenario.admin, "/deliveries?state=failed");
+  const delivery = await scenario.admin.locator("tbody a[href^='/deliveries/']").first().getAttribute("href");
+  await browser.go(scenario.admin, "/events?push=failed");
+  const failed = await browser.rows(scenario.admin).first().getAttribute("href");
+  const fine = ["/", "/?span=day", "/help/guides/deliver", "/events", "/events?push=failed", "/events/orders/2", "/events/github/1", failed, scenario.event, `${scenario.event}?view=hex`,
+    `${scenario.event}?view=headers`, "/events/orders/2/compare?with=1", "/events/replay?id=orders/1&id=orders/2",
+    "/deliveries", "/deliveries?state=failed", "/deliveries/retry?state=failed", "/deliveries/cancel?state=pending", delivery,
+    `/deliveries?subscription=${scenario.subscription.split("/").pop()}`, "/rejected", "/sources", "/sources?new", "/sources/orders",
+    "/sources?new=file", "/sources/payments", "/sources/code/setup", "/sources/payments/settings", "/sources/payments/delete",
+    scenario.rejected, "/push", "/push?new", scenario.subscription, "/tokens?include_revoked=1", "/tokens?new", "/users", "/users?new",
+    "/audit", "/me", "/device"];
+  return [...fine.map((path) => [path, 200]), ["/events/nowhere/1", 404]];
+}
+
+let failure;
+try {
+  mkdirSync(shots, { recursive: true });
+  await browser.open(relay.inspector);
+  scenario.admin = await browser.newPage();
+  scenario.member = await browser.newPage();
+  await earlyPage("/login", "/first-visit", shots);
+  await accounts.firstAdmin(scenario);
+  await earlyPage("/", "/first-run", shots, await scenario.admin.context().storageState());
+  await accounts.firstEvent(scenario);
+  await accounts.secondUser(scenario);
+  await accounts.ownSourcesOnly(scenario);
+  await list.live(scenario);
+  await list.aside(scenario);
+  await list.search(scenario);
+  await list.replayToForward(scenario);
+  await deliveries.failedDelivery(scenario);
+  await deliveries.stalledSubscription(scenario);
+  await deliveries.tasks(scenario);
+  await list.rejectedRequests(scenario);
+  await list.untrustedContent(scenario);
+  await input.withoutScript(scenario);
+  await input.withoutMouse(scenario);
+  await input.byKeyboard(scenario);
+  await accounts.audit(scenario);
+  await deliveries.transformation(scenario);
+  await connectProvider(scenario);
+  await manageWithoutScriptOrMouse(scenario);
+  await providerEvents(scenario);
+  await fromAddressToRetry(scenario);
+  await splitView(scenario);
+  await searchBox(scenario);
+  relay.sql(history);
+  await everyPage(scenario.admin, await paths(), shots);
+  step("every page opens in light and dark, on desktop and phone, fits, can be used by keyboard, and has no axe findings");
+  for (const name of process.env.HOOKS_IMAGES ? ["event-light.png", "event-dark.png"] : []) {
+    copyFileSync(join(shots, name), join(process.env.HOOKS_IMAGES, name));
+  }
+  assert.deepEqual(browser.noise, []);
+  step("no script errors, no content policy violations, no alerts");
+} catch (error) {
+  failure = error;
+  console.error(error);
+  console.error(browser.noise.join("\n"));
+  await scenario.admin?.screenshot({ path: join(shots, "failure.png"), fullPage: true }).catch(() => {});
+  console.error(read("log").split("\n").filter((line) => /WARN|ERROR/.test(line)).slice(-15).join("\n"));
+} finally {
+  await browser.close();
+  for (const server of [scenario.pushed, scenario.forwarded, scenario.accounting]) server.stop();
+  await relay.stop();
+}
+process.exit(failure ? 1 : 0);

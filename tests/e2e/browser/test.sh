@@ -1,0 +1,27 @@
+# Tests the inspector's pages in a real browser. Saves screenshots of every page in HOOKS_SHOTS, else in shots/ next
+# to this file. With HOOKS_IMAGES=../../../.github/images, it also updates the pictures of the README.
+need chromium chromium
+if [ -n "${HOOKS_IMAGES:-}" ]; then
+  # Debian's default font is wide and old. Readers have better ones.
+  fc-list | grep /Inter- >/dev/null || need fonts-inter fonts-inter
+  export FONTCONFIG_FILE=$PWD/fonts.conf
+fi
+npm_packages
+
+start_relay <<YAML
+sources:
+  orders: {verifier: github, secret: walk-secret-of-orders}
+  billing: {verifier: github, secret: walk-secret-of-billing}
+  github: {verifier: github, secret: walk-secret-of-github}
+  stripe: {verifier: stripe, secret: whsec_walkSecretOfStripe0123456789}
+push:
+  allow_destinations: [loopback]
+  retry: {schedule: [1s]}
+YAML
+# Takes a few minutes on an idle machine, and seven on a busy one with two cores.
+seconds=${HOOKS_WALK_SECONDS:-900}
+timeout "$seconds" node main.mjs "$bin/hooksctl" "$folder" || {
+  code=$?
+  [ $code -ne 124 ] || echo "the test was stopped after $seconds s" >&2
+  exit $code
+}

@@ -1,0 +1,51 @@
+# Installs what a test lacks. `run` sources this file.
+
+# need COMMAND PACKAGE …: installs the packages of missing commands, and Python and PostgreSQL.
+need() {
+  local missing=()
+  while [ $# -gt 0 ]; do
+    command -v "$1" >/dev/null || missing+=("$2")
+    shift 2
+  done
+  python3 -c 'import venv, ensurepip' 2>/dev/null || missing+=(python3-venv)
+  compgen -G '/usr/lib/postgresql/*/bin/initdb' >/dev/null || missing+=(postgresql)
+  [ ${#missing[@]} -eq 0 ] && return
+  export DEBIAN_FRONTEND=noninteractive
+  apt-get -qq -o DPkg::Lock::Timeout=300 update
+  apt-get -qq -o DPkg::Lock::Timeout=300 install -y --no-install-recommends "${missing[@]}" >/dev/null
+}
+
+# Like `need`, but Debian does not start the servers that it installs.
+need_servers() (
+  policy=/usr/sbin/policy-rc.d
+  if [ ! -e $policy ] && [ -w /usr/sbin ]; then
+    trap 'rm -f $policy' EXIT
+    printf '#!/bin/sh\nexit 101\n' > $policy
+    chmod +x $policy
+  fi
+  need "$@"
+)
+
+# npm_packages [FOLDER]: installs the packages of the lock file in FOLDER, by default those of all tests.
+npm_packages() (
+  need node nodejs npm npm
+  cd "${1:-$e2e}"
+  if ! cmp -s package-lock.json node_modules/.installed; then
+    npm ci --no-audit --no-fund --silent
+    cp package-lock.json node_modules/.installed
+  fi
+)
+
+# python_packages [FOLDER]: installs the packages of requirements.txt in FOLDER, by default those of all tests.
+# Sets venv, a virtual environment in the cache.
+python_packages() {
+  local requirements=${1:-$e2e}/requirements.txt
+  need
+  venv=$cache/hooks-$(basename "${1:-$e2e}")
+  if ! cmp -s "$requirements" "$venv/installed"; then
+    rm -rf "$venv"
+    python3 -m venv "$venv"
+    "$venv/bin/pip" install --quiet --disable-pip-version-check -r "$requirements"
+    cp "$requirements" "$venv/installed"
+  fi
+}
