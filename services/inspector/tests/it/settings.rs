@@ -1,6 +1,10 @@
 //! Tests forms that keep what was entered, and the audit log in sentences.
 
 use crate::test_app::{As, Stored, TestApp};
+use hooks_api::OnFailure;
+use hooks_api::push::encrypted::EncryptedSetting;
+use hooks_api::push::settings::Settings;
+use serde_json::{Map, Value, json};
 
 const LOOPBACK: &str = "push: {allow_destinations: [loopback]}";
 
@@ -23,6 +27,54 @@ async fn invalid_forms_keep_what_was_entered() {
     let wrong = [("current_password", "not the right one"), ("new_password", "a phrase of her own")];
     let page = app.form(Some(&ada), "/me/password", &wrong).await;
     assert!(page.status == 401 && page.text().contains("The current password is wrong."), "{}", page.text());
+}
+
+/// The settings that have a column, as members of a body. `credentials.rs` tests the encrypted ones.
+fn columns(settings: &Settings) -> Map<String, Value> {
+    let mut members: Map<String, Value> = serde_json::from_value(json!(settings)).expect("an object");
+    members.retain(|name, _| name.parse::<EncryptedSetting>().is_err());
+    members
+}
+
+/// Fails if a new setting has no column, or is missing from `write_settings.sql`.
+#[tokio::test]
+async fn every_setting_is_stored_and_returned() {
+    // No `..`: give a new setting a value other than its default.
+    let changed = columns(&Settings {
+        name: "renamed".into(),
+        url: "http://127.0.0.1:9/new".into(),
+        r#where: Some("type=push".into()),
+        signing: "standard_webhooks".into(),
+        resign: false,
+        max_in_flight: 3,
+        rate: Some(2.5),
+        ordered: true,
+        on_failure: OnFailure::Stop,
+        preserve_method: true,
+        forward_credentials: true,
+        keep_proxy_headers: true,
+        record_response: 100,
+        retry: Some(json!({"schedule": ["5s"]})),
+        preserve_path: true,
+        headers: None,
+        basic_auth: None,
+        oauth2: None,
+        tls: None,
+        transform: None,
+    });
+    let app = TestApp::open_with(LOOPBACK).await;
+    let admin = app.admin_token().await;
+    app.store("alpha", "1 hour", &[Stored::default()]).await;
+    let new = json!({"source": "alpha", "url": "http://127.0.0.1:9/"});
+    let created = app.call(As::Token(&admin), "POST", "/api/push-subscriptions", new).await.json();
+    let path = format!("/api/push-subscriptions/{}", created["id"].as_str().expect("an id"));
+    let updated = app.call(As::Token(&admin), "PATCH", &path, json!(changed)).await;
+    assert_eq!(updated.status, 200, "{}", updated.text());
+    let stored = app.get(As::Token(&admin), &path).await.json();
+    for (name, value) in &changed {
+        assert_ne!(&created[name], value, "{name} needs a value other than its default");
+        assert_eq!(&stored[name], value, "{name} was not stored");
+    }
 }
 
 #[tokio::test]

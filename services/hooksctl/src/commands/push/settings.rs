@@ -118,7 +118,13 @@ fn retry(text: &str) -> Result<Value, FieldError> {
 impl Settings {
     /// Reads the files and variables that the options name. Changes only what was given.
     pub fn read(self, removals: &Removals) -> Result<SettingsChange, CommandError> {
+        let SettingsChange { headers, basic_auth, oauth2, tls, transform, .. } =
+            self.destination.read(removals)?;
+        // No `..`, so that every new setting gets an option.
         Ok(SettingsChange {
+            // `add` and `update` take these in their own ways.
+            name: None,
+            url: None,
             r#where: self.r#where.map(Some),
             signing: self.signing,
             resign: self.resign,
@@ -132,7 +138,11 @@ impl Settings {
             keep_proxy_headers: self.keep_proxy_headers,
             record_response: self.record_response,
             retry: self.retry.map(Some),
-            ..self.destination.read(removals)?
+            headers,
+            basic_auth,
+            oauth2,
+            tls,
+            transform,
         })
     }
 }

@@ -189,45 +189,73 @@ pub async fn print(global: &Global, inspector: &Inspector, subscription: &Subscr
         line(&step("After you fix the cause", &format!("hooksctl push resume {}", quoted(&name))))?;
     }
     line("")?;
-    let window = window::describe(subscription.window.into(), subscription.window_reason);
-    facts(&[
-        ("Source", source.clone()),
-        ("URL", printable(&settings.url)),
-        ("Filter", printable(&filter_text(settings).unwrap_or_default())),
-        ("Path", if settings.preserve_path { "appends the event's path and query" } else { "" }.to_owned()),
-        ("Script", encrypted(subscription, EncryptedSetting::Transform)),
-        ("Headers", encrypted(subscription, EncryptedSetting::Headers)),
-        ("Basic auth", encrypted(subscription, EncryptedSetting::BasicAuth)),
-        ("OAuth2", encrypted(subscription, EncryptedSetting::OAuth2)),
-        ("TLS", encrypted(subscription, EncryptedSetting::Tls)),
-        ("Signing", printable(&settings.signing)),
-        ("Limits", limits(settings)),
-        ("Window", if settings.ordered { String::new() } else { window }),
-        // As `--retry` takes it.
-        (
-            "Retries",
-            settings
-                .retry
-                .as_ref()
-                .map(|retry| printable(&retry["schedule"].to_string()))
-                .unwrap_or_default(),
-        ),
+    let mut rows = vec![("Source", source.clone())];
+    rows.extend(setting_rows(subscription));
+    rows.extend([
         ("Last event", format!("{source}/{}", subscription.cursor)),
         ("Deliveries", format!("{} pending, {} failed", subscription.pending(), failed(subscription))),
         ("Failing since", failing_since.map(time).unwrap_or_default()),
         ("Created", format!("{} by {}", time(subscription.created_at), printable(&subscription.created_by))),
         ("Id", printable(id.as_str())),
-    ])?;
+    ]);
+    facts(&rows)?;
     subscription.notes.iter().try_for_each(|text| prose(&format!("\n{}", printable(text))))
 }
 
-fn limits(settings: &Settings) -> String {
-    let concurrency = match settings.ordered {
-        true => format!("one at a time, in order (on failure: {})", settings.on_failure),
-        false => format!("up to {} concurrent requests", settings.max_in_flight),
+/// The settings by their labels. A row with an empty text is not printed.
+fn setting_rows(subscription: &Subscription) -> Vec<(&'static str, String)> {
+    let Settings {
+        url,
+        signing,
+        resign,
+        max_in_flight,
+        rate,
+        ordered,
+        on_failure,
+        preserve_method,
+        forward_credentials,
+        keep_proxy_headers,
+        record_response,
+        retry,
+        preserve_path,
+        // The heading.
+        name: _,
+        // Shown by `filter_text` and `encrypted`.
+        r#where: _,
+        headers: _,
+        basic_auth: _,
+        oauth2: _,
+        tls: _,
+        transform: _,
+    } = &subscription.settings;
+    let text_if = |holds: bool, text: &str| if holds { text } else { "" }.to_owned();
+    let concurrency = match ordered {
+        true => format!("one at a time, in order (on failure: {on_failure})"),
+        false => format!("up to {max_in_flight} concurrent requests"),
     };
-    match settings.rate {
-        Some(rate) => format!("{concurrency}, {rate} per second"),
-        None => concurrency,
-    }
+    let rate = rate.map(|rate| format!(", {rate} per second")).unwrap_or_default();
+    let window = window::describe(subscription.window.into(), subscription.window_reason);
+    vec![
+        ("URL", printable(url)),
+        ("Filter", printable(&filter_text(&subscription.settings).unwrap_or_default())),
+        ("Method", text_if(*preserve_method, "uses the event's method")),
+        ("Path", text_if(*preserve_path, "appends the event's path and query")),
+        ("Credentials", text_if(*forward_credentials, "sends the provider's credentials")),
+        ("Proxy headers", text_if(*keep_proxy_headers, "sends the headers of your proxies")),
+        ("Script", encrypted(subscription, EncryptedSetting::Transform)),
+        ("Headers", encrypted(subscription, EncryptedSetting::Headers)),
+        ("Basic auth", encrypted(subscription, EncryptedSetting::BasicAuth)),
+        ("OAuth2", encrypted(subscription, EncryptedSetting::OAuth2)),
+        ("TLS", encrypted(subscription, EncryptedSetting::Tls)),
+        ("Signing", printable(signing)),
+        ("Renewal", text_if(!resign, "does not renew the provider's signature")),
+        ("Limits", format!("{concurrency}{rate}")),
+        ("Window", text_if(!ordered, &window)),
+        // As `--retry` takes it.
+        (
+            "Retries",
+            retry.as_ref().map(|retry| printable(&retry["schedule"].to_string())).unwrap_or_default(),
+        ),
+        ("Responses", text_if(*record_response > 0, &format!("stores the first {record_response} bytes"))),
+    ]
 }

@@ -22,17 +22,40 @@ const DEFAULT_RECORDED_BYTES: i32 = 1_024;
 /// The form with the stored settings, or with those of `sent` except for its secrets.
 pub fn show(context: &RequestContext, subscription: &Subscription, sent: Option<&Pairs>) -> Markup {
     let stored = &subscription.settings;
-    let settings = sent.map_or_else(|| stored.clone(), |form| entered(form, stored));
+    let Settings {
+        name,
+        r#where,
+        signing,
+        resign,
+        max_in_flight,
+        rate,
+        ordered,
+        on_failure,
+        preserve_method,
+        forward_credentials,
+        keep_proxy_headers,
+        record_response,
+        preserve_path,
+        // Not shown, because its query may contain a credential.
+        url: _,
+        // Only the API, hooksctl and `hooks.yaml` set it.
+        retry: _,
+        // The folded sections have these.
+        headers: _,
+        basic_auth: _,
+        oauth2: _,
+        tls: _,
+        transform: _,
+    } = sent.map_or_else(|| stored.clone(), |form| entered(form, stored));
     let sections =
         destination::Form { stored: destination::stored(stored), entered: sent.map(destination::entered) };
-    let known = SIGNING.iter().any(|(name, _)| *name == settings.signing);
-    let own = [(settings.signing.as_str(), settings.signing.as_str())];
-    let signing: Vec<(&str, &str)> = SIGNING.iter().chain(own.iter().filter(|_| !known)).copied().collect();
-    let rate = settings.rate.map(|rate| rate.to_string()).unwrap_or_default();
+    let known = SIGNING.iter().any(|(scheme, _)| *scheme == signing);
+    let own = [(signing.as_str(), signing.as_str())];
+    let schemes: Vec<(&str, &str)> = SIGNING.iter().chain(own.iter().filter(|_| !known)).copied().collect();
+    let rate = rate.map(|rate| rate.to_string()).unwrap_or_default();
     let orders = [("false", "Fastest"), ("true", "In order")];
     let failures = [("park", "Continue with the next event"), ("stop", "Disable the subscription")];
-    let recorded =
-        if settings.record_response > 0 { settings.record_response } else { DEFAULT_RECORDED_BYTES };
+    let recorded = if record_response > 0 { record_response } else { DEFAULT_RECORDED_BYTES };
     // The main button is Resume or "Send backlog now" if the subscription needs that.
     let save_is_main = subscription.state == SubscriptionState::Active && !is_failing(subscription);
     let switch = |name: &str, on: &str, off: &str, label: &str, hint: &str, checked: bool| {
@@ -45,7 +68,7 @@ pub fn show(context: &RequestContext, subscription: &Subscription, sent: Option<
     html! { form.card.stack method="post" action=(format!("/push/{}/change#settings", subscription.id)) {
         (csrf(&context.caller))
         (field("name", "Name", "", |id, _| html! {
-            input id=(id) name="name" value=(settings.name) required maxlength="200" autocomplete="off";
+            input id=(id) name="name" value=(name) required maxlength="200" autocomplete="off";
         }))
         (field(
             "url",
@@ -57,7 +80,7 @@ pub fn show(context: &RequestContext, subscription: &Subscription, sent: Option<
                     placeholder="Leave empty to keep the current one" autocomplete="off";
             },
         ))
-        (filter_field(&settings.r#where.as_ref().map(filter_text).unwrap_or_default()))
+        (filter_field(&r#where.as_ref().map(filter_text).unwrap_or_default()))
         (field(
             "max_in_flight",
             "Concurrent requests",
@@ -65,7 +88,7 @@ pub fn show(context: &RequestContext, subscription: &Subscription, sent: Option<
              sends more only if your service keeps up.",
             |id, hint| html! {
                 input.short id=(id) aria-describedby=(hint) name="max_in_flight" inputmode="numeric"
-                    value=(settings.max_in_flight) required;
+                    value=(max_in_flight) required;
             },
         ))
         (field("rate", "Rate limit (per second)", "Leave empty for no limit.", |id, hint| html! {
@@ -77,16 +100,16 @@ pub fn show(context: &RequestContext, subscription: &Subscription, sent: Option<
             "Order",
             "In order sends one event at a time. A failing delivery then holds up all later ones.",
             &orders,
-            if settings.ordered { "true" } else { "false" },
+            if ordered { "true" } else { "false" },
         ))
         (select(
             "on_failure",
             "On failure",
             "Only with Order set to In order: what happens after the last attempt.",
             &failures,
-            settings.on_failure.as_str(),
+            on_failure.as_str(),
         ))
-        (select("signing", "Signature", SIGNATURE_HINT, &signing, &settings.signing))
+        (select("signing", "Signature", SIGNATURE_HINT, &schemes, &signing))
         div {
             (switch(
                 "record_response",
@@ -98,7 +121,7 @@ pub fn show(context: &RequestContext, subscription: &Subscription, sent: Option<
                      can contain personal data.",
                     grouped(recorded.into()),
                 ),
-                settings.record_response > 0,
+                record_response > 0,
             ))
             (switch(
                 "resign",
@@ -107,7 +130,7 @@ pub fn show(context: &RequestContext, subscription: &Subscription, sent: Option<
                 "Renew the provider's signature",
                 "Signs late events again as the provider does, where that is possible. Otherwise the \
                  provider's SDK rejects them as too old.",
-                settings.resign,
+                resign,
             ))
             (switch(
                 "preserve_method",
@@ -115,17 +138,17 @@ pub fn show(context: &RequestContext, subscription: &Subscription, sent: Option<
                 "false",
                 "Keep the HTTP method",
                 "Otherwise every request is a POST.",
-                settings.preserve_method,
+                preserve_method,
             ))
             input type="hidden" name="preserve_path" value="false";
-            (destination::preserve_path(settings.preserve_path))
+            (destination::preserve_path(preserve_path))
             (switch(
                 "forward_credentials",
                 "true",
                 "false",
                 "Forward credentials",
                 "Also sends the Authorization and Cookie headers of the provider.",
-                settings.forward_credentials,
+                forward_credentials,
             ))
             (switch(
                 "keep_proxy_headers",
@@ -133,7 +156,7 @@ pub fn show(context: &RequestContext, subscription: &Subscription, sent: Option<
                 "false",
                 "Keep proxy headers",
                 "Also sends X-Forwarded-For and the other headers that your proxies have added.",
-                settings.keep_proxy_headers,
+                keep_proxy_headers,
             ))
         }
         (sections.sections())

@@ -20,6 +20,7 @@ use crate::ui::plot::{self, Unit};
 use crate::ui::words::{full, when};
 use hooks_api::SubscriptionState;
 use hooks_api::overview::Period;
+use hooks_api::push::settings::Settings;
 use hooks_api::push::{Delivery, FilterPreview, Subscription, window};
 use hooks_filter::Filter;
 use maud::{Markup, html};
@@ -120,19 +121,45 @@ fn actions(context: &RequestContext, subscription: &Subscription) -> Markup {
 }
 
 fn facts(subscription: &Subscription, notes: &[String]) -> Markup {
-    let url = shown_url(&subscription.settings.url);
+    let Settings {
+        url,
+        r#where,
+        ordered,
+        preserve_path,
+        // The heading.
+        name: _,
+        // Only the API and hooksctl show it.
+        retry: _,
+        // Only the form shows these.
+        signing: _,
+        resign: _,
+        max_in_flight: _,
+        rate: _,
+        on_failure: _,
+        preserve_method: _,
+        forward_credentials: _,
+        keep_proxy_headers: _,
+        record_response: _,
+        // Shown by their names.
+        headers: _,
+        basic_auth: _,
+        oauth2: _,
+        tls: _,
+        transform: _,
+    } = &subscription.settings;
+    let shown = shown_url(url);
     html! { div.card { dl.facts {
         dt { "Source" }
         dd { a href=(format!("/sources/{}", encode(&subscription.source))) { (subscription.source) } }
         dt { "URL" }
         // A URL that is shown without its query is useless elsewhere.
-        dd { @if url == subscription.settings.url { (copyable("url", &url)) } @else { code { (url) } } }
+        dd { @if shown == *url { (copyable("url", url)) } @else { code { (shown) } } }
         dt { "Filter" }
-        dd { @match &subscription.settings.r#where {
+        dd { @match r#where {
             Some(filter) => code { (filter_text(filter)) },
             None => "All events"
         } }
-        @if subscription.settings.preserve_path { dt { "Path and query" } dd { "Appended to the URL" } }
+        @if *preserve_path { dt { "Path and query" } dd { "Appended to the URL" } }
         @if !subscription.encrypted_names.is_empty() {
             dt { "Uses" } dd { (destination::titles(&subscription.encrypted_names)) }
         }
@@ -144,7 +171,7 @@ fn facts(subscription: &Subscription, notes: &[String]) -> Markup {
                 (when(subscription.state_at))
             }
         }
-        @if !subscription.settings.ordered {
+        @if !ordered {
             dt { "Window" }
             dd {
                 (window::describe(
