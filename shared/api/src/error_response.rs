@@ -29,10 +29,16 @@ fn known_or_unknown<'de, D: Deserializer<'de>>(deserializer: D) -> Result<ErrorC
 text_enum! {
     /// The kind of an error. Later versions may add codes.
     ErrorCode {
-        /// 400: a parameter or a member of the body cannot be read.
+        /// 400: a parameter or a member of the body is missing, unknown or invalid.
         Invalid = "invalid",
         /// 400: the connection failed while the body was sent.
         BrokenBody = "broken_body",
+        /// 400: the approval grants no scope.
+        NoScopes = "no_scopes",
+        /// 400: the source is not configured.
+        UnknownSource = "unknown_source",
+        /// 400: the password is too short, too long or too easy to guess.
+        WeakPassword = "weak_password",
         /// 401: the token or session is missing or has ended.
         Unauthorized = "unauthorized",
         /// 401: wrong email address or password.
@@ -109,16 +115,8 @@ text_enum! {
         WrongHost = "wrong_host",
         /// 422: the `Idempotency-Key` was used for another request.
         IdempotencyMismatch = "idempotency_mismatch",
-        /// 422: a setting has a value that is not allowed.
-        InvalidRequest = "invalid_request",
-        /// 422: the approval grants no scope.
-        NoScopes = "no_scopes",
         /// 422: the inspector runs without `HOOKS_SECRET_KEYS`.
         NoSecretKeys = "no_secret_keys",
-        /// 422: the source is not configured.
-        UnknownSource = "unknown_source",
-        /// 422: the password is too short, too long or too easy to guess.
-        WeakPassword = "weak_password",
         /// 429: retry after the time in `Retry-After`.
         RateLimited = "rate_limited",
         /// 500: the log has details under the request id.

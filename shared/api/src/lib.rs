@@ -12,6 +12,7 @@
 
 pub mod accounts;
 pub mod audit;
+pub mod body;
 pub mod duration;
 pub mod erasure;
 mod error;

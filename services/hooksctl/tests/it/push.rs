@@ -51,6 +51,12 @@ async fn subscription_is_created_paused_changed_and_deleted() {
     context.run(&["push", "pause", "a", "--reason", "moving house"]).await.expect_success();
     let shown = context.run(&["push", "show", "a"]).await.expect_success().stdout;
     assert!(shown.contains("Paused by") && shown.contains("moving house"), "{shown}");
+    let switches = ["--preserve-method", "--forward-credentials", "--keep-proxy-headers"];
+    context.run(&[&["push", "update", "a"][..], &switches[..]].concat()).await.expect_success();
+    let switched = context.run(&["push", "show", "a"]).await.expect_success().stdout;
+    for label in ["\nMethod ", "\nCredentials ", "\nProxy headers "] {
+        assert!(!shown.contains(label) && switched.contains(label), "{label:?}: {shown}{switched}");
+    }
     let args = ["push", "update", "a", "--name", "b", "--no-rate", "--ordered"];
     context.run(&args).await.expect_success();
     let changed = context.json(&["push", "show", "b"]).await.remove(0);
@@ -148,12 +154,12 @@ async fn errors_name_the_cause_and_have_their_own_exit_codes() {
         4,
         &["already has this name"],
     );
-    assert_says(&context.run(&["push", "add", "nosuch", url]).await, 4, &["nosuch"]);
-    assert_says(&context.run(&["push", "add", "demo", "http://10.0.0.1/"]).await, 4, &["url", "private"]);
-    assert_says(&context.run(&["push", "add", "demo", "http://169.254.169.254/"]).await, 4, &["url"]);
+    assert_says(&context.run(&["push", "add", "nosuch", url]).await, 2, &["nosuch"]);
+    assert_says(&context.run(&["push", "add", "demo", "http://10.0.0.1/"]).await, 2, &["url", "private"]);
+    assert_says(&context.run(&["push", "add", "demo", "http://169.254.169.254/"]).await, 2, &["url"]);
     assert_says(
         &context.run(&["push", "add", "demo", url, "--signing", "morse"]).await,
-        4,
+        2,
         &["signing", "morse"],
     );
     assert_says(

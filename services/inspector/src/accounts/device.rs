@@ -160,7 +160,7 @@ pub async fn approve(
     }
     let pairing = open(store::pairings::by_code(&db, &normal_code(code)).await?)?;
     if granted.is_empty() {
-        return Err(Error::unprocessable(ErrorCode::NoScopes, "grant at least one scope"));
+        return Err(Error::invalid_as(ErrorCode::NoScopes, "grant at least one scope"));
     }
     if granted.iter().any(|scope| !pairing.requested_scopes.contains(scope)) {
         return Err(Error::Forbidden("the command line did not request one of the granted scopes"));

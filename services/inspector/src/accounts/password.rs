@@ -67,7 +67,7 @@ impl Hasher {
 }
 
 pub fn check_policy(password: &str, email: &str) -> Result<(), Error> {
-    let reject = |message: String| Err(Error::unprocessable(ErrorCode::WeakPassword, message));
+    let reject = |message: String| Err(Error::invalid_as(ErrorCode::WeakPassword, message));
     if password.chars().count() < MIN_LENGTH {
         return reject(format!("the password must have at least {MIN_LENGTH} characters"));
     }

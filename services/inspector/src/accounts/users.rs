@@ -108,7 +108,7 @@ pub async fn reset_password(context: &RequestContext, id: Uuid, new: &str) -> Re
     let user = store::users::get(&db, id).await?.ok_or(Error::NotFound("user"))?;
     drop(db);
     if new.is_empty() {
-        return Err(Error::invalid("new_password is required"));
+        return Err(Error::invalid("new_password: is required"));
     }
     store_password(context, &user, new, None, "user.password_reset").await
 }

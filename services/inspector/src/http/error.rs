@@ -8,6 +8,9 @@ use hooks_core::db::{Failure, StoreError};
 pub enum Error {
     #[error("{0}")]
     Invalid(FieldError),
+    /// Invalid input with a code of its own.
+    #[error("{message}")]
+    InvalidAs { code: ErrorCode, message: String },
     #[error("authentication required: send a bearer token or sign in")]
     Unauthorized,
     #[error("invalid email or password")]
@@ -38,6 +41,7 @@ pub enum Error {
     WrongHost,
     #[error("unsupported Content-Type: send {0}")]
     MediaType(&'static str),
+    /// The input is valid, but cannot be processed.
     #[error("{message}")]
     Unprocessable { code: ErrorCode, message: String },
     #[error("too many attempts; retry in {0} s")]
@@ -56,6 +60,10 @@ impl Error {
         Error::Invalid(FieldError::from(message.into()))
     }
 
+    pub fn invalid_as(code: ErrorCode, message: impl Into<String>) -> Self {
+        Error::InvalidAs { code, message: message.into() }
+    }
+
     pub fn conflict(code: ErrorCode, message: impl Into<String>) -> Self {
         Error::Conflict { code, message: message.into() }
     }
@@ -70,7 +78,7 @@ impl Error {
 
     pub fn status(&self) -> u16 {
         match self {
-            Error::Invalid(_) | Error::BrokenBody => 400,
+            Error::Invalid(_) | Error::InvalidAs { .. } | Error::BrokenBody => 400,
             Error::Unauthorized | Error::BadCredentials => 401,
             Error::Forbidden(_) | Error::Csrf(_) => 403,
             Error::NotFound(_) | Error::RejectedNotRecorded => 404,
@@ -101,9 +109,10 @@ impl Error {
             Error::NotFound(_) => ErrorCode::NotFound,
             Error::RejectedNotRecorded => ErrorCode::RejectedNotRecorded,
             Error::MethodNotAllowed(_) => ErrorCode::MethodNotAllowed,
-            Error::Conflict { code, .. } | Error::Gone { code, .. } | Error::Unprocessable { code, .. } => {
-                *code
-            }
+            Error::InvalidAs { code, .. }
+            | Error::Conflict { code, .. }
+            | Error::Gone { code, .. }
+            | Error::Unprocessable { code, .. } => *code,
             Error::EventErased { .. } => ErrorCode::EventErased,
             Error::TooLarge(_) => ErrorCode::TooLarge,
             Error::MediaType(_) => ErrorCode::MediaType,
@@ -119,6 +128,12 @@ impl Error {
 impl From<FieldError> for Error {
     fn from(error: FieldError) -> Self {
         Error::Invalid(error)
+    }
+}
+
+impl From<Vec<FieldError>> for Error {
+    fn from(errors: Vec<FieldError>) -> Self {
+        Error::invalid(errors.iter().map(FieldError::to_string).collect::<Vec<_>>().join("; "))
     }
 }
 

@@ -79,8 +79,8 @@ impl From<OperatorError> for Error {
             OperatorError::EventErased { source_name, sequence } => {
                 Error::EventErased { source_name, sequence }
             }
-            OperatorError::NoSource(_) => Error::unprocessable(ErrorCode::UnknownSource, message),
-            OperatorError::Invalid { .. } => Error::unprocessable(ErrorCode::InvalidRequest, message),
+            OperatorError::NoSource(_) => Error::invalid_as(ErrorCode::UnknownSource, message),
+            OperatorError::Invalid { errors } => errors.into(),
             OperatorError::NameTaken => Error::conflict(ErrorCode::NameTaken, message),
             OperatorError::NotRetryable { .. } => Error::conflict(ErrorCode::DeliveryNotRetryable, message),
             OperatorError::NotActive { .. } => Error::conflict(ErrorCode::PushSubscriptionNotActive, message),

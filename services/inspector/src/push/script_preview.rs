@@ -27,7 +27,7 @@ const MAX_SHOWN_BYTES: usize = 64 * 1024;
 /// Runs the request's script, or else the subscription's, on the newest events that match the subscription's filter.
 ///
 /// # Errors
-/// 400 if `last` is out of range, 422 if the script is missing or could not be saved, 503 if no child process is free.
+/// 400 if `last` is out of range or the script is missing or could not be saved, 503 if no child process is free.
 /// A script that fails for an event is a result, not an error.
 pub async fn preview(
     context: &RequestContext,

@@ -115,9 +115,8 @@ async fn names_with_invisible_or_control_characters_are_rejected() {
         ] {
             let response = app.call(As::Browser(&admin), method, path, body).await;
             let message = response.json()["error"]["message"].as_str().unwrap_or_default().to_owned();
-            let rejected = matches!(response.status, 400 | 422);
             assert!(
-                rejected && message.starts_with(field) && message.contains("U+"),
+                response.status == 400 && message.starts_with(field) && message.contains("U+"),
                 "{method} {path}: {message}"
             );
         }

@@ -199,7 +199,7 @@ async fn mask_keeps_a_secret_unless_it_would_go_to_a_new_origin() {
         (json!({"oauth2": oauth2(moved, "***")}), ["oauth2.client_secret", "`token_url`", "new origin"]),
         (json!({"headers": {"C": "***"}}), ["headers.C", "***", "none is stored"]),
     ] {
-        assert_rejected(&rig.call("PATCH", &path, changes).await, 422, &parts);
+        assert_rejected(&rig.call("PATCH", &path, changes).await, 400, &parts);
     }
     // The previous build would change the URL like this.
     let client = rig.app.db.client_for("inspector").await;
@@ -220,7 +220,7 @@ async fn dry_run_compares_secrets_and_saves_nothing() {
     assert_eq!(rig.patch(&path, same).await, json!([]));
     let other = json!({"headers": {"X-Key": "other"}, "where": "type=a", "preserve_path": true});
     assert_eq!(rig.patch(&path, other).await, json!(["headers", "preserve_path", "where"]));
-    assert_rejected(&rig.call("PATCH", &path, json!({"transform": "("})).await, 422, &["transform"]);
+    assert_rejected(&rig.call("PATCH", &path, json!({"transform": "("})).await, 400, &["transform"]);
     assert_eq!(rig.app.db.query_one(state, &[]).await.get::<_, String>(0), before);
 }
 
@@ -229,21 +229,21 @@ async fn invalid_settings_are_rejected_when_created_and_when_edited() {
     let rig = Rig::start().await;
     let path = rig.create(json!({})).await;
     let ((cert, _), (_, other_key)) = (identity(), identity());
-    for (settings, status, part) in [
-        (json!({"url": "https://u:hunter2@example.com/"}), 422, "--basic-auth"),
-        (json!({"basic_auth": "u:hunter2"}), 400, "basic_auth: must be a mapping"),
-        (json!({"basic_auth": {"username": "u", "password": "***"}}), 422, "basic_auth.password"),
-        (json!({"headers": {"Host": "hunter2"}}), 422, "headers.Host"),
-        (json!({"oauth2": oauth2("http://169.254.169.254/", "hunter2")}), 422, "oauth2.token_url: 169.254"),
-        (json!({"tls": {"ca": "hunter2"}}), 422, "tls.ca"),
-        (json!({"tls": {"cert": cert, "key": "hunter2"}}), 422, "tls.key"),
-        (json!({"tls": {"cert": cert, "key": other_key}}), 422, "tls.key"),
-        (json!({"transform": "\nfunction handler( {"}), 422, "transform: line 2"),
-        (json!({"transform": "const a = 1;"}), 422, "handler"),
-        (json!({"transform": " ".repeat(65_537)}), 422, "64 KiB"),
+    for (settings, part) in [
+        (json!({"url": "https://u:hunter2@example.com/"}), "--basic-auth"),
+        (json!({"basic_auth": "u:hunter2"}), "basic_auth: must be a mapping"),
+        (json!({"basic_auth": {"username": "u", "password": "***"}}), "basic_auth.password"),
+        (json!({"headers": {"Host": "hunter2"}}), "headers.Host"),
+        (json!({"oauth2": oauth2("http://169.254.169.254/", "hunter2")}), "oauth2.token_url: 169.254"),
+        (json!({"tls": {"ca": "hunter2"}}), "tls.ca"),
+        (json!({"tls": {"cert": cert, "key": "hunter2"}}), "tls.key"),
+        (json!({"tls": {"cert": cert, "key": other_key}}), "tls.key"),
+        (json!({"transform": "\nfunction handler( {"}), "transform: line 2"),
+        (json!({"transform": "const a = 1;"}), "handler"),
+        (json!({"transform": " ".repeat(65_537)}), "64 KiB"),
     ] {
-        assert_rejected(&rig.call("POST", ALL, new(settings.clone())).await, status, &[part]);
-        assert_rejected(&rig.call("PATCH", &path, settings).await, status, &[part]);
+        assert_rejected(&rig.call("POST", ALL, new(settings.clone())).await, 400, &[part]);
+        assert_rejected(&rig.call("PATCH", &path, settings).await, 400, &[part]);
     }
 }
 

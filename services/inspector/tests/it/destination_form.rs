@@ -59,7 +59,7 @@ async fn form_keeps_replaces_and_removes_credentials() {
     assert_eq!(replaced["oauth2"]["params"], json!({"audience": "a=b"}));
     let elsewhere = [("url", "http://127.0.0.1:10/"), ("oauth2.client_secret", "***")];
     let rejected = app.form(Some(&ada), &format!("/push/{id}/change"), &elsewhere).await;
-    assert_eq!(rejected.status, 422, "a new origin requires the secret again: {}", rejected.text());
+    assert_eq!(rejected.status, 400, "a new origin requires the secret again: {}", rejected.text());
 }
 
 #[tokio::test]

@@ -30,7 +30,7 @@ async fn paired_command_line_gets_the_granted_scopes() {
     assert!(started["verification_uri"].as_str().is_some_and(|uri| uri.ends_with("/device")));
     assert_eq!(poll(&app, &started).await, (202, json!({"status": "pending"})));
     assert_eq!(approve(&app, &ada, &started, "wrong", json!(["alpha"])).await, 401);
-    assert_eq!(approve(&app, &ada, &started, PASSWORD, json!([])).await, 422);
+    assert_eq!(approve(&app, &ada, &started, PASSWORD, json!([])).await, 400);
     assert_eq!(approve(&app, &ada, &started, PASSWORD, json!(["beta"])).await, 403);
     assert_eq!(approve(&app, &ada, &started, PASSWORD, json!(["alpha"])).await, 200);
     assert_eq!(approve(&app, &ada, &started, PASSWORD, json!(["alpha"])).await, 409);

@@ -231,7 +231,7 @@ async fn invited_member_signs_up_and_sees_only_their_source() {
     let text = invite.text();
     let code = text.split("/signup?code=").nth(1).and_then(|rest| rest.split('<').next()).expect("a link");
     let fields = [("code", code), ("email", "mem@example.com"), ("name", "Mem"), ("password", "short")];
-    assert_eq!(app.form(None, "/signup", &fields).await.status, 422);
+    assert_eq!(app.form(None, "/signup", &fields).await.status, 400);
     let fields = [("code", code), ("email", "mem@example.com"), ("name", "Mem"), ("password", PASSWORD)];
     let joined = app.form(None, "/signup", &fields).await;
     assert_eq!((joined.status, joined.header("location")), (303, Some("/")), "{}", joined.text());
@@ -315,7 +315,7 @@ async fn pairing_is_approved_on_the_page() {
     assert!(page.contains(code) && page.contains("value=\"alpha\"") && page.contains("127.0.0.1"), "{page}");
     // Without any selected scope, nothing is granted.
     let none = [("user_code", code), ("password", PASSWORD), ("action", "approve")];
-    assert_eq!(app.form(Some(&ada), "/device", &none).await.status, 422);
+    assert_eq!(app.form(Some(&ada), "/device", &none).await.status, 400);
     let some =
         [("user_code", code), ("password", PASSWORD), ("action", "approve"), ("granted_scopes", "alpha")];
     assert_eq!(

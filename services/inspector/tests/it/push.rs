@@ -158,10 +158,10 @@ async fn invalid_subscriptions_are_rejected() {
     for (input, status, code) in [
         (json!({}), 400, "invalid"),
         (json!({"sources": ["alpha"]}), 400, "invalid"),
-        (json!({"source": "nosuch", "url": "https://example.com/"}), 422, "unknown_source"),
-        (json!({"source": "alpha", "url": "http://127.0.0.1/"}), 422, "invalid_request"),
-        (json!({"source": "alpha", "url": "http://2130706433/"}), 422, "invalid_request"),
-        (json!({"source": "alpha", "url": "ftp://example.com/"}), 422, "invalid_request"),
+        (json!({"source": "nosuch", "url": "https://example.com/"}), 400, "unknown_source"),
+        (json!({"source": "alpha", "url": "http://127.0.0.1/"}), 400, "invalid"),
+        (json!({"source": "alpha", "url": "http://2130706433/"}), 400, "invalid"),
+        (json!({"source": "alpha", "url": "ftp://example.com/"}), 400, "invalid"),
         (json!({"source": "alpha", "url": "https://example.com/", "start": "soon"}), 400, "invalid"),
         (json!({"source": "alpha", "url": "https://example.com/", "colour": "red"}), 400, "invalid"),
     ] {

@@ -54,8 +54,8 @@ async fn preview_takes_a_script_of_the_largest_size_and_rejects_invalid_requests
     let id = subscribe(&app, &ada, "shop", "latest").await;
     let path = format!("/api/push-subscriptions/{id}/preview");
     for (body, status, field) in [
-        (json!({}), 422, "transform"),
-        (json!({"transform": "function ("}), 422, "line 1"),
+        (json!({}), 400, "transform"),
+        (json!({"transform": "function ("}), 400, "line 1"),
         (json!({"transform": SCRIPT, "last": 21}), 400, "last"),
     ] {
         let response = app.call(As::Browser(&ada), "POST", &path, body).await;

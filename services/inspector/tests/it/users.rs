@@ -21,7 +21,7 @@ async fn invite_works_only_once() {
     assert_eq!(stored, 0);
     let input = |email: &str, password: &str| json!({"code": code.to_lowercase(), "email": email, "name": "N", "password": password});
     let signup = "/api/auth/signup";
-    assert_eq!(app.call(As::Nobody, "POST", signup, input("n@example.com", "short")).await.status, 422);
+    assert_eq!(app.call(As::Nobody, "POST", signup, input("n@example.com", "short")).await.status, 400);
     let inputs = [input("n@example.com", PASSWORD), input("m@example.com", PASSWORD)];
     let [first, second] = inputs.map(|input| app.call(As::Nobody, "POST", signup, input));
     let (first, second) = tokio::join!(first, second);
@@ -104,7 +104,7 @@ async fn password_change_ends_the_other_sessions() {
         app.call(As::Browser(&ada), "POST", path, input("wrong", "another fine password")).await.status,
         401
     );
-    assert_eq!(app.call(As::Browser(&ada), "POST", path, input(PASSWORD, "short")).await.status, 422);
+    assert_eq!(app.call(As::Browser(&ada), "POST", path, input(PASSWORD, "short")).await.status, 400);
     assert_eq!(
         app.call(As::Browser(&ada), "POST", path, input(PASSWORD, "another fine password")).await.status,
         204

@@ -1,9 +1,11 @@
 //! What operators set on a push subscription. The same struct is read from `hooks.yaml` and the API, stored as columns
 //! of `push_subscriptions`, shown by the inspector, and used by the worker.
+//!
+//! Code that must handle every setting names all fields, without `..`, so that a new setting breaks its build.
 
 use super::RetrySchedule;
 use super::encrypted::{BasicAuth, EncryptedSetting, EncryptedSettings, Headers, OAuth2, Tls};
-use crate::{FieldError, OnFailure};
+use crate::{FieldError, OnFailure, body};
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use serde_json::{Map, Value};
@@ -157,10 +159,7 @@ impl Settings {
             let Some(member) = members.get_mut(name) else {
                 let known: Vec<&str> =
                     others.iter().copied().chain(members.keys().map(String::as_str)).collect();
-                errors.push(FieldError::new(
-                    name,
-                    format!("is not a member; valid ones: {}", known.join(", ")),
-                ));
+                errors.push(body::unknown(name, &known));
                 continue;
             };
             *member = value.clone();
@@ -168,7 +167,7 @@ impl Settings {
                 Ok(changed) => settings = changed,
                 Err(error) => errors.push(match name.parse::<EncryptedSetting>() {
                     Ok(setting) => FieldError::new(name, setting.expected()),
-                    Err(_) => FieldError::new(name, error),
+                    Err(_) => body::describe(name, &error),
                 }),
             }
         }
@@ -194,27 +193,51 @@ impl Settings {
 
     /// Everything that is invalid, except for addresses, the content of `tls` and the syntax of the script.
     pub fn errors(&self) -> Vec<FieldError> {
+        let Self {
+            name,
+            url,
+            r#where,
+            signing,
+            max_in_flight,
+            rate,
+            record_response,
+            retry,
+            // Every value is valid.
+            resign: _,
+            ordered: _,
+            on_failure: _,
+            preserve_method: _,
+            forward_credentials: _,
+            keep_proxy_headers: _,
+            preserve_path: _,
+            // Checked as `self.encrypted()`.
+            headers: _,
+            basic_auth: _,
+            oauth2: _,
+            tls: _,
+            transform: _,
+        } = self;
         let mut errors = Vec::new();
         let mut check = |field: &str, verdict: Result<(), FieldError>| {
             errors.extend(verdict.err().map(|message| FieldError::new(field, message)));
         };
         let expect = |holds: bool, message: &str| if holds { Ok(()) } else { Err(message.into()) };
-        check("name", crate::name::check(&self.name));
-        check("signing", check_signing(&self.signing));
-        check("max_in_flight", expect((1..=1000).contains(&self.max_in_flight), "must be from 1 to 1000"));
+        check("name", crate::name::check(name));
+        check("signing", check_signing(signing));
+        check("max_in_flight", expect((1..=1000).contains(max_in_flight), "must be from 1 to 1000"));
         check(
             "rate",
-            expect(self.rate.is_none_or(is_rate), "must be above 0 and at most 100000 requests per second"),
+            expect(rate.is_none_or(is_rate), "must be above 0 and at most 100000 requests per second"),
         );
-        let stored = (0..=1024).contains(&self.record_response);
+        let stored = (0..=1024).contains(record_response);
         check("record_response", expect(stored, "must be from 0 to 1024 bytes"));
-        if let Some(Err(error)) = self.retry.as_ref().map(RetrySchedule::from_value) {
+        if let Some(Err(error)) = retry.as_ref().map(RetrySchedule::from_value) {
             check(format!("retry.{}", error.field).trim_end_matches('.'), Err(error.message.into()));
         }
-        check("where", expect(!self.r#where.iter().any(has_nul), "must not contain the character U+0000"));
-        let filter = self.r#where.iter().flat_map(hooks_filter::check);
+        check("where", expect(!r#where.iter().any(has_nul), "must not contain the character U+0000"));
+        let filter = r#where.iter().flat_map(hooks_filter::check);
         errors.extend(filter.map(|(path, problem)| FieldError::new(&path, problem)));
-        errors.extend(self.encrypted().errors(&self.url, &self.signing));
+        errors.extend(self.encrypted().errors(url, signing));
         errors
     }
 }
@@ -283,7 +306,7 @@ impl NewSubscription {
         for required in ["source", "url"] {
             let given = if required == "source" { source.is_some() } else { members.contains_key("url") };
             if !given && !errors.iter().any(|error| error.field == required) {
-                errors.push(FieldError::new(required, "is required"));
+                errors.push(body::missing(required));
             }
         }
         match (Settings::default().changed(&members, &["source", "start", "secret"]), source) {
@@ -328,8 +351,7 @@ fn take<T: serde::de::DeserializeOwned>(
     name: &str,
     errors: &mut Vec<FieldError>,
 ) -> Option<T> {
-    let value = members.remove(name).filter(|value| !value.is_null())?;
-    serde_json::from_value(value).map_err(|error| errors.push(FieldError::new(name, error))).ok()
+    body::take::<Option<T>>(members, name).map_err(|error| errors.push(error)).ok()??
 }
 
 /// Where a new subscription begins.

@@ -2,6 +2,7 @@
 
 use super::Source;
 use crate::FieldError;
+use crate::body::{missing, take, unknown};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::{Map, Value};
@@ -123,7 +124,7 @@ impl NewSource {
     pub fn parse(mut members: Map<String, Value>) -> Result<Self, FieldError> {
         check_names(&members, &["name", "secret", "generate_secret", "restore"], SourceSettings::NAMES)?;
         Ok(Self {
-            name: optional(&mut members, "name")?.ok_or_else(|| FieldError::new("name", "is required"))?,
+            name: optional(&mut members, "name")?.ok_or_else(|| missing("name"))?,
             secret: optional(&mut members, "secret")?,
             generate_secret: optional(&mut members, "generate_secret")?.unwrap_or(false),
             restore: optional(&mut members, "restore")?.unwrap_or(false),
@@ -181,38 +182,11 @@ fn present<'de, D: Deserializer<'de>, T: Deserialize<'de>>(reader: D) -> Result<
     Option::deserialize(reader).map(Some)
 }
 
-/// The type of a member, with its name for errors. Serde's own errors would repeat the value, which may be a secret.
-trait Member: DeserializeOwned {
-    const EXPECTED: &str;
-}
-
-impl Member for String {
-    const EXPECTED: &str = "a string";
-}
-
-impl Member for bool {
-    const EXPECTED: &str = "true or false";
-}
-
-impl Member for u32 {
-    const EXPECTED: &str = "a whole number from 0 to 4294967295";
-}
-
-impl Member for Vec<String> {
-    const EXPECTED: &str = "a list of strings";
-}
-
-impl Member for Value {
-    const EXPECTED: &str = "JSON";
-}
-
-fn take<T: Member>(members: &mut Map<String, Value>, name: &str) -> Result<Option<Option<T>>, FieldError> {
-    let value = members.remove(name).map(serde_json::from_value).transpose();
-    value.map_err(|_| FieldError::new(name, format!("must be {}", T::EXPECTED)))
-}
-
-fn optional<T: Member>(members: &mut Map<String, Value>, name: &str) -> Result<Option<T>, FieldError> {
-    Ok(take(members, name)?.flatten())
+fn optional<T: DeserializeOwned>(
+    members: &mut Map<String, Value>,
+    name: &str,
+) -> Result<Option<T>, FieldError> {
+    Ok(take::<Option<T>>(members, name)?.flatten())
 }
 
 /// Rejects a member that is neither in `own` nor in `settings`.
@@ -220,12 +194,10 @@ fn check_names(members: &Map<String, Value>, own: &[&str], settings: &[&str]) ->
     let known = [own, settings].concat();
     let Some(name) = members.keys().find(|name| !known.contains(&name.as_str())) else { return Ok(()) };
     let message = match name.as_str() {
-        "name" => "cannot be changed: create another source".to_owned(),
-        "secret" | "generate_secret" => "is not a setting: use POST /api/sources/{name}/secret".to_owned(),
-        name if FILE_ONLY.contains(&name) => {
-            "is not available for a managed source: use hooks.yaml".to_owned()
-        }
-        _ => format!("is not a member of this body; it has {}", known.join(", ")),
+        "name" => "cannot be changed: create another source",
+        "secret" | "generate_secret" => "is not a setting: use POST /api/sources/{name}/secret",
+        name if FILE_ONLY.contains(&name) => "is not available for a managed source: use hooks.yaml",
+        _ => return Err(unknown(name, &known)),
     };
-    Err(FieldError::new(name.chars().filter(|c| !c.is_control()).take(40).collect::<String>(), message))
+    Err(FieldError::new(name, message))
 }

@@ -76,7 +76,7 @@ fn known_keys(entry: &Value) -> Checked<Members> {
             name,
             "cannot be written here, where `${…}` means a variable: put the script in a file and set `transform_file`",
         ),
-        _ => FieldError::new(name, format!("is not a member; valid ones: {}", keys.join(", "))),
+        _ => hooks_api::body::unknown(name, &keys.iter().map(String::as_str).collect::<Vec<_>>()),
     };
     let errors: Vec<_> = members.keys().filter(|name| !keys.contains(name)).map(unknown).collect();
     if errors.is_empty() { Ok(members.clone()) } else { Err(errors) }

@@ -40,7 +40,7 @@ pub async fn show(context: RequestContext) -> Result<Json<Me>, Error> {
 
 pub async fn rename(context: RequestContext, Json(input): Json<UpdateMeRequest>) -> Result<Json<Me>, Error> {
     if input.name.trim().is_empty() {
-        return Err(Error::invalid("name is required"));
+        return Err(Error::invalid("name: is required"));
     }
     Ok(Json(view(&users::rename_self(&context, &input.name).await?)))
 }

@@ -7,13 +7,13 @@ use crate::push::subscriptions;
 use crate::push::test_requests;
 use crate::push::{encrypted, secrets, settings_context};
 use crate::ui::phrases;
-use hooks_api::name;
 use hooks_api::push::settings::{NewSubscription, Settings, sign_by_default};
 use hooks_api::push::{
     PauseRequest, RotateSecretRequest, Subscription, SubscriptionQuery, SubscriptionWithSecret, TestResult,
     UpdateSubscriptionQuery, UpdatedSubscription,
 };
 use hooks_api::{ErrorCode, FieldError, Page, SignatureRenewal, SubscriptionId};
+use hooks_api::{body, name};
 use hooks_core::ExposeSecret as _;
 use hooks_core::Secret;
 use hooks_http1::destination::origin;
@@ -145,39 +145,27 @@ pub fn parse_new_subscription(
     if fields.contains_key("sources") {
         return Err(Error::invalid("sources: a subscription has one source; send `source` instead"));
     }
-    for name in ["source", "url", "name"] {
-        if fields.get(name).is_some_and(|value| !value.is_string() && !value.is_null()) {
-            return Err(Error::invalid(format!("{name}: must be a string")));
-        }
-    }
-    let given =
-        |name: &str| fields.get(name).and_then(Value::as_str).map(str::trim).filter(|text| !text.is_empty());
-    let source = given("source").ok_or(Error::invalid("source is required"))?.to_owned();
-    let url = given("url").ok_or(Error::invalid("url is required"))?.to_owned();
-    if given("name").is_none() {
+    let mut text = |name: &str| -> Result<Option<String>, FieldError> {
+        Ok(body::take::<Option<String>>(&mut fields, name)?.flatten().filter(|text| !text.trim().is_empty()))
+    };
+    let source = text("source")?.ok_or_else(|| body::missing("source"))?;
+    let url = text("url")?.ok_or_else(|| body::missing("url"))?.trim().to_owned();
+    let name = text("name")?.unwrap_or_else(|| {
         let host = url::Url::parse(&url).ok().and_then(|url| url.host_str().map(str::to_owned));
         let random: u32 = rand::random();
-        let name = format!("{source} to {} {:05x}", host.unwrap_or_else(|| "?".into()), random & 0xfffff);
-        fields.insert("name".into(), name.into());
-    }
-    fields.insert("url".into(), url.into());
+        format!("{source} to {} {:05x}", host.unwrap_or_else(|| "?".into()), random & 0xfffff)
+    });
     sign_by_default(&mut fields, context.state.is_published(&source));
-    NewSubscription::read(fields).map_err(unreadable)
-}
-
-/// Members that cannot be read are a bad request (400). Members with forbidden values are unprocessable (422).
-fn unreadable(errors: Vec<FieldError>) -> Error {
-    let errors: Vec<String> = errors.iter().map(FieldError::to_string).collect();
-    Error::invalid(errors.join("; "))
+    fields.extend(
+        [("source", source), ("url", url), ("name", name)].map(|(key, text)| (key.into(), text.into())),
+    );
+    Ok(NewSubscription::read(fields)?)
 }
 
 /// Creates a subscription to a source that is configured.
 pub async fn make(context: &RequestContext, new: &NewSubscription) -> Result<(Subscription, Secret), Error> {
     if !context.state.knows_source(&new.source) {
-        return Err(Error::unprocessable(
-            ErrorCode::UnknownSource,
-            format!("unknown source `{}`", new.source),
-        ));
+        return Err(Error::invalid_as(ErrorCode::UnknownSource, format!("unknown source `{}`", new.source)));
     }
     let created =
         subscriptions::create(&*context.connection().await?, &settings_context(context)?, new).await?;
@@ -235,7 +223,7 @@ async fn change_or_check(
     settings: &Map<String, Value>,
     query: &UpdateSubscriptionQuery,
 ) -> Result<UpdatedSubscription, Error> {
-    Settings::default().with(settings).map_err(unreadable)?;
+    Settings::default().with(settings)?;
     let id = find(context).await?.id;
     let (db, editor) = (context.connection().await?, settings_context(context)?);
     Ok(match query.dry_run {
