@@ -3,12 +3,16 @@
 mod args;
 mod client;
 mod commands;
+mod compose;
 mod database;
 mod dev;
+mod discovery;
 mod error;
 mod forwarding;
 mod interrupt;
 mod output;
+mod process;
+mod ranges;
 
 use args::help;
 use clap::{Parser, Subcommand};
@@ -114,7 +118,7 @@ async fn run(cli: Cli) -> anyhow::Result<()> {
             | Command::Completions(_)
             | Command::Options
     ) {
-        dev::discovery::until_started().await;
+        discovery::until_started().await;
     }
     match cli.command {
         Command::Dev(args) => commands::dev::run(args).await,

@@ -4,9 +4,9 @@ use crate::budget::Budget;
 use crate::connections::Connections;
 use crate::dependencies::Dependencies;
 use crate::head::{self, TappedStream};
-use crate::lane::notifier::Notifier;
 use crate::lane::{LaneSettings, Lanes};
 use crate::metrics::Metrics;
+use crate::notifier::Notifier;
 use crate::outage::Outages;
 use crate::outage::report::Reporter;
 use crate::outbox::{self, Movers};
@@ -17,6 +17,7 @@ use crate::side_tasks::SideTasks;
 use crate::sources::rows::SourceRows;
 use crate::sources::{self, CurrentSources};
 use crate::state::Ingest;
+use crate::tokens::Tokens;
 use crate::webhook;
 use actix_http::{ConnectionType, HttpService};
 use actix_service::{ServiceFactoryExt, fn_service, map_config};
@@ -142,7 +143,7 @@ pub async fn build(
         } else {
             Level::Debug
         },
-        tokens: publish::Tokens::new(connections.known_tokens, connections.unknown_tokens),
+        tokens: Tokens::new(connections.known_tokens, connections.unknown_tokens),
         processors: Arc::new(Semaphore::new(std::thread::available_parallelism().map_or(1, usize::from))),
     };
 

@@ -83,3 +83,14 @@ pub fn identity(
         _ => (Sha256::digest(event_id).into(), 0),
     }
 }
+
+/// What a duplicate caused.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Redelivery {
+    /// It was only recorded: the provider retries by itself, or ingest requested the delivery.
+    NotRequested,
+    /// Listeners and push subscriptions get the event again.
+    Started,
+    /// The event was delivered too recently or too often.
+    RateLimited,
+}

@@ -11,6 +11,7 @@ use actix_web::web::Bytes;
 use actix_web::{HttpRequest, HttpResponse};
 use hooks_core::clock::Clock;
 use hooks_core::ids;
+use hooks_core::logging::target;
 use std::sync::Arc;
 
 const REQUEST_ID: HeaderName = HeaderName::from_static("x-request-id");
@@ -43,8 +44,8 @@ impl Ingest {
                     return self.reject("", &error);
                 }
             }
-            log::warn!(source = name, reason = error.label(), request_id = id.as_str();
-                "request not accepted: {}", error.detail());
+            log::warn!(target: target::REJECTED, source = name, reason = error.label(), detail:% = error.detail(),
+                request_id = id.as_str(); "request not accepted");
             self.reject(name, &error)
         });
         if let Ok(value) = HeaderValue::from_str(&id) {

@@ -5,12 +5,13 @@ use crate::event::NewEvent;
 use crate::lane::{Lanes, Origin, StoreOutcome};
 use crate::metrics::Metrics;
 use crate::outage::Outages;
-use crate::publish::Tokens;
 use crate::side_tasks::SideTasks;
 use crate::sources::CurrentSources;
 use crate::span::IngestSpan;
+use crate::tokens::Tokens;
 use actix_web::HttpRequest;
 use hooks_core::clock::Clock;
+use hooks_core::logging::target;
 use hooks_core::remote;
 use hooks_core::spans::Spans;
 use ipnet::IpNet;
@@ -73,7 +74,7 @@ impl Ingest {
                     self.metrics.count(&source, "stored", &self.budget);
                 }
                 StoreOutcome::Duplicate { sequence } => {
-                    log::log!(self.duplicates_level, source = source.as_ref(), sequence; "duplicate");
+                    log::log!(target: target::DUPLICATE, self.duplicates_level, source = source.as_ref(), sequence; "duplicate");
                     self.metrics.count(&source, "duplicate", &self.budget);
                 }
                 StoreOutcome::NotStorable { .. } | StoreOutcome::Unavailable { .. } => {}

@@ -10,6 +10,7 @@ use hooks_api::{FailureReason, Outcome};
 use hooks_core::backlog;
 use hooks_core::config::SYSTEM_SOURCE;
 use hooks_core::db::{Connection, StoreError, notify_once};
+use hooks_core::logging::target;
 use hooks_http1::destination::origin;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -180,7 +181,7 @@ async fn report_failures(
     count: i32,
     details: &Value,
 ) -> Result<bool, StoreError> {
-    log::warn!(subscription, source, count, last:% = details; "deliveries failed");
+    log::warn!(target: target::DELIVERIES_FAILED, subscription, source, count, last:% = details; "deliveries failed");
     if source == SYSTEM_SOURCE {
         return Ok(false);
     }
@@ -206,7 +207,8 @@ async fn report_suppressed(context: &Context) -> Result<(), StoreError> {
         .await?;
         let is_new = number.is_some();
         if is_new && kind == SUBSCRIPTION_DISABLED {
-            log::warn!(subscription, reason = reason.unwrap_or_default(); "subscription disabled");
+            log::warn!(target: target::SUBSCRIPTION_DISABLED, subscription, reason = reason.unwrap_or_default();
+                "subscription disabled");
         }
         appended |= is_new;
     }

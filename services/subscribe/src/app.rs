@@ -7,7 +7,7 @@ use crate::routes::{HeldStreams, Service, cors, not_found, request_id, routes};
 use crate::socket::StreamSocket;
 use crate::store::Database;
 use crate::watchers::{TokenUse, publish_listeners, watch_stalls, watch_tokens};
-use crate::{limits, rules};
+use crate::{limits, openapi, rules};
 use actix_web::dev::ServerHandle;
 use actix_web::{App, HttpServer, middleware, web};
 use hooks_core::config;
@@ -164,6 +164,7 @@ fn serve(
             .wrap(cors(&service.settings.allow_origins))
             .wrap(middleware::from_fn(request_id))
             .configure(routes)
+            .configure(openapi::route)
             .route("/", web::get().to(async || ABOUT))
             .default_service(web::to(not_found))
     })

@@ -1,7 +1,7 @@
 //! The OpenAPI document of the event routes, generated from the route table.
 
 use crate::routes;
-use actix_web::HttpResponse;
+use actix_web::{HttpResponse, web};
 use utoipa::OpenApi;
 use utoipa::openapi::security::{HttpAuthScheme, HttpBuilder, SecurityScheme};
 use utoipa::openapi::{Components, HttpMethod, Server};
@@ -32,7 +32,8 @@ pub fn text(server: &str) -> String {
     document.to_pretty_json().unwrap_or_default() + "\n"
 }
 
-/// `GET /openapi.json`. The server is relative, so that the document is correct behind any proxy.
-pub async fn document() -> HttpResponse {
-    HttpResponse::Ok().content_type("application/json").body(text("/"))
+/// Adds `GET /openapi.json`. The server is relative, so that the document is correct behind any proxy.
+pub fn route(config: &mut web::ServiceConfig) {
+    let document = || async { HttpResponse::Ok().content_type("application/json").body(text("/")) };
+    config.service(routes::only_get("/openapi.json", web::get().to(document)));
 }

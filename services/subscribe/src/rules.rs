@@ -1,11 +1,10 @@
 //! Derives the rules of each source from its settings.
 
-use crate::hub::SourceRules;
 use hooks_core::Config;
 use hooks_core::config::{SYSTEM_SOURCE, Source};
 use hooks_core::service::StartError;
 use hooks_core::sources::{Entry, Snapshot};
-use hooks_verify::{Settings, SettingsError, max_age};
+use hooks_verify::{SettingsError, max_age};
 use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -22,7 +21,16 @@ pub fn check(config: &Config) -> Result<(), StartError> {
 }
 
 fn skew(source: &Source, config: &Config) -> Result<Option<Duration>, SettingsError> {
-    max_age(&Settings::read(&source.verification(config)))
+    max_age(&source.verification(config))
+}
+
+/// What the configuration says about a source.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct SourceRules {
+    /// A first drain skips events older than this. None if ingest accepts events of any age.
+    pub skew: Option<Duration>,
+    /// Send nothing until the source is resumed.
+    pub paused: bool,
 }
 
 /// The rules of the system source and of all others. Deleted and invalid sources are among them, because their events

@@ -12,6 +12,19 @@ use time::format_description::well_known::Rfc3339;
 /// The prefix of the log targets of the relay's own crates.
 const OURS: &str = "hooks";
 
+/// The targets of the records that `hooksctl dev` recognizes. It never reads their messages, whose wording may change.
+pub mod target {
+    /// Has `source` and `sequence`.
+    pub const DUPLICATE: &str = "hooks_ingest::duplicate";
+    /// Has `source`, `reason` and `detail`.
+    pub const REJECTED: &str = "hooks_ingest::rejected";
+    /// A setting of a source is valid but probably a mistake.
+    pub const SOURCE_WARNING: &str = "hooks_core::source_warning";
+    pub const DELIVERIES_FAILED: &str = "hooks_push_worker::deliveries_failed";
+    /// Has `reason`.
+    pub const SUBSCRIPTION_DISABLED: &str = "hooks_push_worker::subscription_disabled";
+}
+
 /// Starts logging. Every line contains `service`. Further calls have no effect.
 pub fn start(service: &'static str) {
     start_at(service, LevelFilter::Info);

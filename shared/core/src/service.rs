@@ -151,7 +151,7 @@ async fn serve<R: Running>(
     };
     let config = read()?;
     for warning in &config.warnings {
-        log::warn!("{warning}");
+        log::warn!(target: crate::logging::target::SOURCE_WARNING, "{warning}");
     }
     if args.check_config {
         let count = config.file_sources().len();

@@ -2,16 +2,12 @@
 //! and connects to a checked address. A name that resolves differently the next time therefore cannot bypass the check.
 
 use crate::proxied::Proxied;
+pub use crate::proxied::is_localhost;
 use futures_util::future::BoxFuture;
 use ipnet::IpNet;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::sync::Arc;
 use url::{Host, Url};
-
-/// Whether a name is `localhost` or ends in `.localhost`. Such names always mean loopback (RFC 6761, section 6.3).
-pub fn is_localhost(name: &str) -> bool {
-    name.trim_end_matches('.').rsplit('.').next().is_some_and(|last| last.eq_ignore_ascii_case("localhost"))
-}
 
 /// The addresses of `localhost` names. Many resolvers do not know these names, and ask a name server.
 pub const LOOPBACK: [IpAddr; 2] = [IpAddr::V4(Ipv4Addr::LOCALHOST), IpAddr::V6(Ipv6Addr::LOCALHOST)];

@@ -1,6 +1,5 @@
 //! Decides which receivers are reached through `push.proxy`.
 
-use crate::destination::is_localhost;
 use ipnet::IpNet;
 use std::net::IpAddr;
 use url::Host;
@@ -59,6 +58,11 @@ impl Proxied {
         };
         !is_localhost(host) && !self.except_domains.iter().any(is_in)
     }
+}
+
+/// Whether a name is `localhost` or ends in `.localhost`. Such names always mean loopback (RFC 6761, section 6.3).
+pub fn is_localhost(name: &str) -> bool {
+    name.trim_end_matches('.').rsplit('.').next().is_some_and(|last| last.eq_ignore_ascii_case("localhost"))
 }
 
 #[cfg(test)]

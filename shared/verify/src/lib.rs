@@ -32,12 +32,13 @@ pub use keys::store::{Fetch, FetchError, FetchRequest, Fetched, KeyRequest, KeyS
 pub use mask::credentials::{credentials, is_sensitive_header, is_sensitive_parameter};
 pub use mask::locations::{CredentialFields, Locations, is_proxy_header};
 pub use message::{Message, Signed};
-pub use presets::{Preset, preset, presets, unknown_preset};
-pub use renewal::{NotRenewable, Renewable, Renewed, Renewer};
+pub use presets::{ExtraKey, Preset, SecretOrigin, SecretSetup, Setup, preset, presets, unknown_preset};
+pub use renewal::Renewer;
 pub use request::Request;
 pub use request::recorded::{OwnedRequest, Recorded};
+pub use schemes::renewable::{NotRenewable, Renewable, Renewed};
 pub use secrecy::{ExposeSecret, SecretString as Secret};
-pub use setup::{ExtraKey, SecretOrigin, SecretSetup, Setup, mistaken_secrets};
+pub use setup::mistaken_secrets;
 pub use signer::{Signer, can_sign, carries_several};
 pub use summary::{EventSummary, SummaryFields};
 pub use verdict::{

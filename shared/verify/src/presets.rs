@@ -1,6 +1,6 @@
 //! The schemes of known providers. `presets.json` has one entry per provider, in the same format as the configuration.
 
-use crate::{Setup, SummaryFields};
+use crate::SummaryFields;
 use serde::Deserialize;
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -109,6 +109,82 @@ fn nearest(written: &str) -> Option<&'static str> {
     };
     let by_word = || presets().find(has_word).filter(|_| !written.is_empty());
     preset(written).or_else(by_word).or_else(most_similar).map(|preset| preset.name)
+}
+
+/// What a user must do at a provider. Facts that could not be confirmed are left out.
+#[derive(Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Setup {
+    /// Where to enter the source's URL.
+    pub url: String,
+    /// The provider shows the secret or an extra key only after you have entered the URL.
+    #[serde(default)]
+    pub url_first: bool,
+    /// `None` if there is no secret, because the provider signs with a certificate.
+    pub secret: Option<SecretSetup>,
+    /// Keys that the source needs in addition to `verifier` and the secret.
+    #[serde(default)]
+    pub keys: Vec<ExtraKey>,
+    /// Whether and for how long the provider retries a failed request.
+    pub retries: Option<String>,
+    /// Limits and common surprises.
+    #[serde(default)]
+    pub notes: Vec<String>,
+    /// The URL of the provider's documentation.
+    pub docs: String,
+    #[serde(default)]
+    pub(crate) wrong_secrets: Vec<WrongSecret>,
+}
+
+/// How to get the secret.
+#[derive(Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct SecretSetup {
+    /// Who creates it.
+    pub origin: SecretOrigin,
+    /// Where it is, and what it looks like.
+    pub text: String,
+}
+
+/// Who creates a secret.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum SecretOrigin {
+    /// The provider shows it, and you copy it.
+    Provider,
+    /// You choose it and enter it at the provider.
+    Chosen,
+    /// The provider sends it to ingest, so the configuration has none.
+    Handshake,
+}
+
+/// A key of `hooks.yaml` that only some providers need.
+#[derive(Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct ExtraKey {
+    /// The key, such as `verify_token`.
+    pub name: String,
+    /// What to set it to.
+    pub text: String,
+    pub(crate) level: Level,
+    pub(crate) example: Value,
+}
+
+/// The mapping that contains a key.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum Level {
+    Source,
+    Verifier,
+}
+
+/// Another credential of the provider that users mistake for the secret.
+#[derive(Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct WrongSecret {
+    /// Follows "looks like", such as "an API key".
+    pub(crate) what: String,
+    pub(crate) prefixes: Vec<String>,
 }
 
 #[cfg(test)]

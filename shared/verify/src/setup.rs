@@ -5,85 +5,9 @@
 
 use crate::config::fields::Report;
 use crate::config::plan;
+use crate::presets::{ExtraKey, Level, Setup};
 use crate::{ExposeSecret as _, Preset, Secret, Settings, SettingsError, preset, schemes};
-use serde::Deserialize;
 use serde_json::Value;
-
-/// What a user must do at a provider. Facts that could not be confirmed are left out.
-#[derive(Debug, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct Setup {
-    /// Where to enter the source's URL.
-    pub url: String,
-    /// The provider shows the secret or an extra key only after you have entered the URL.
-    #[serde(default)]
-    pub url_first: bool,
-    /// `None` if there is no secret, because the provider signs with a certificate.
-    pub secret: Option<SecretSetup>,
-    /// Keys that the source needs in addition to `verifier` and the secret.
-    #[serde(default)]
-    pub keys: Vec<ExtraKey>,
-    /// Whether and for how long the provider retries a failed request.
-    pub retries: Option<String>,
-    /// Limits and common surprises.
-    #[serde(default)]
-    pub notes: Vec<String>,
-    /// The URL of the provider's documentation.
-    pub docs: String,
-    #[serde(default)]
-    wrong_secrets: Vec<WrongSecret>,
-}
-
-/// How to get the secret.
-#[derive(Debug, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct SecretSetup {
-    /// Who creates it.
-    pub origin: SecretOrigin,
-    /// Where it is, and what it looks like.
-    pub text: String,
-}
-
-/// Who creates a secret.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub enum SecretOrigin {
-    /// The provider shows it, and you copy it.
-    Provider,
-    /// You choose it and enter it at the provider.
-    Chosen,
-    /// The provider sends it to ingest, so the configuration has none.
-    Handshake,
-}
-
-/// A key of `hooks.yaml` that only some providers need.
-#[derive(Debug, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct ExtraKey {
-    /// The key, such as `verify_token`.
-    pub name: String,
-    /// What to set it to.
-    pub text: String,
-    level: Level,
-    example: Value,
-}
-
-/// The mapping that contains a key.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
-#[serde(rename_all = "snake_case")]
-enum Level {
-    Source,
-    Verifier,
-}
-
-/// Another credential of the provider that users mistake for the secret.
-#[derive(Debug, Deserialize)]
-#[serde(deny_unknown_fields)]
-struct WrongSecret {
-    /// Follows "looks like", such as "an API key".
-    what: String,
-    prefixes: Vec<String>,
-}
 
 impl Preset {
     /// A source with this preset, indented for pasting under `sources:`. Extra keys have example values.

@@ -9,6 +9,7 @@ mod erasure_scenario;
 mod failover;
 mod full_relay;
 mod hosts;
+mod imports;
 mod kit_cluster;
 mod kit_database;
 mod kit_process;

@@ -1,7 +1,7 @@
 //! Global options: which services to use, and with which token.
 
 use crate::client::{Endpoint, Inspector, ServiceKind, not_running};
-use crate::dev::discovery::DevFolder;
+use crate::discovery::DevFolder;
 use crate::error::CommandError;
 use anyhow::Result;
 use hooks_core::ExposeSecret as _;
@@ -73,7 +73,9 @@ impl Global {
         let token = token
             .or_else(login)
             .or_else(from_folder)
-            .or_else(|| crate::dev::compose::token(service, &base).filter(|_| service != ServiceKind::Ingest))
+            .or_else(|| {
+                crate::compose::token(service.name(), &base).filter(|_| service != ServiceKind::Ingest)
+            })
             .or_else(|| (service == ServiceKind::Subscribe).then(from_inspector)?);
         Endpoint::new(service, base, token)
     }

@@ -6,7 +6,6 @@ mod filter;
 mod global;
 pub mod help;
 pub mod lifetime;
-pub mod ranges;
 #[cfg(test)]
 mod reference;
 pub mod search;

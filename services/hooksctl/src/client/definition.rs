@@ -1,14 +1,14 @@
 //! Finds the definition of a source: in `hooks.yaml`, in the database, or through the inspector.
 
-use super::{Inspector, signing};
+use super::Inspector;
 use crate::database::sources::{can_read_secrets, default_config, needs_secret, verification, with_secrets};
 use crate::error::{CommandError, Exit, ExitExt as _};
 use crate::output::{printable, with_commands};
 use anyhow::Result;
 use hooks_api::sources::{self, ManagedBy, SourceStatus};
-use hooks_core::config::{Service, Source};
+use hooks_core::config::{ConfigError, Service, Source};
 use hooks_core::sources::Entry;
-use hooks_core::{Config, Secret};
+use hooks_core::{Config, Secret, config};
 use hooks_verify::Settings;
 use serde_json::Value;
 use std::path::{Path, PathBuf};
@@ -107,7 +107,7 @@ pub fn is_published(source: &sources::Source) -> bool {
 
 /// Managed sources need no file.
 fn local_config(path: &Path, name: &str) -> Result<Config> {
-    if path.exists() { signing::load(path, name) } else { default_config(Service::Hooksctl) }
+    if path.exists() { load(path, name) } else { default_config(Service::Hooksctl) }
 }
 
 /// The error for a source that was not found. `instead` is what supplies the secret of a managed source.
@@ -116,7 +116,7 @@ pub fn not_found(path: &Path, name: &str, instead: &str) -> anyhow::Error {
         true => [("list all sources", "hooksctl sources list")],
         false => [("for a managed source", instead)],
     };
-    match signing::load(path, name) {
+    match load(path, name) {
         Ok(config) => {
             let names: Vec<&str> = config.file_sources().keys().map(String::as_str).collect();
             let names = if names.is_empty() { "none".to_owned() } else { names.join(", ") };
@@ -124,5 +124,46 @@ pub fn not_found(path: &Path, name: &str, instead: &str) -> anyhow::Error {
             CommandError::not_found(with_commands(&text, &advice)).into()
         }
         Err(error) => CommandError::usage(with_commands(&error.to_string(), &advice)).into(),
+    }
+}
+
+/// Loads the file. Ignores errors that only concern other sources, such as a variable that is set only where ingest
+/// runs.
+fn load(path: &Path, name: &str) -> Result<Config> {
+    let error = match config::load(path, Service::Hooksctl) {
+        Ok(config) => return Ok(config),
+        Err(error) => error,
+    };
+    if error.errors.iter().any(|(_, problem)| concerns(&problem.field, name)) {
+        return Err(CommandError::usage(error.to_string()).into());
+    }
+    load_with_placeholders(path).map_err(|_| CommandError::usage(error.to_string()).into())
+}
+
+fn concerns(key: &str, name: &str) -> bool {
+    match key.strip_prefix("sources.") {
+        Some(rest) => rest == name || rest.starts_with(&format!("{name}.")),
+        None => true,
+    }
+}
+
+/// Loads the file with a placeholder for every variable that is not set.
+fn load_with_placeholders(path: &Path) -> Result<Config, ConfigError> {
+    let text = std::fs::read_to_string(path).unwrap_or_default();
+    let folder = path.parent().unwrap_or(Path::new("")).to_owned();
+    let lookup = |name: &str| std::env::var(name).ok().or_else(|| Some("unset".to_owned()));
+    config::parse(&path.display().to_string(), &text, &folder, Service::Hooksctl, &lookup)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn errors_of_other_sources_are_ignored() {
+        assert!(concerns("sources.demo.secret", "demo"));
+        assert!(concerns("sources.demo", "demo"));
+        assert!(concerns("push.lease", "demo"));
+        assert!(!concerns("sources.demo2.secret", "demo"));
     }
 }

@@ -3,7 +3,7 @@
 use super::target::TargetError;
 use super::{Endpoint, ServiceKind};
 use crate::error::CommandError;
-use crate::output::{printable, quoted, with_commands};
+use crate::output::{own_command, printable, with_commands};
 use hooks_api::{ErrorCode, ErrorResponse};
 use reqwest::{Response, StatusCode};
 use serde::Deserialize;
@@ -16,25 +16,10 @@ const MAX_MESSAGE_CHARS: usize = 300;
 const MAX_ERROR_BYTES: usize = 16 * 1024;
 const ERROR_BODY_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// The current command without its options and URLs, which can contain secrets.
-fn own_command() -> String {
-    let is_plain = |word: &String| !word.starts_with('-') && !word.contains("://");
-    let words =
-        std::env::args().skip(1).take_while(is_plain).map(|word| format!(" {}", quoted(&printable(&word))));
-    format!("hooksctl{}", words.collect::<String>())
-}
-
 /// The error if `hooksctl dev` does not run in a folder where it has run. Commands do not try the default ports then,
 /// because another relay may use them.
 pub fn not_running(service: ServiceKind) -> CommandError {
     let another = format!("{} {} https://…", own_command(), service.flag());
-    let commands = [("start it", "hooksctl dev"), ("or use another", another.as_str())];
-    CommandError::unreachable(with_commands("the relay is not running", &commands))
-}
-
-/// The same for commands that use the database.
-pub fn database_not_running() -> CommandError {
-    let another = format!("HOOKS_DATABASE_URL=postgres://… {}", own_command());
     let commands = [("start it", "hooksctl dev"), ("or use another", another.as_str())];
     CommandError::unreachable(with_commands("the relay is not running", &commands))
 }

@@ -1,7 +1,7 @@
 //! The tokens from `hooksctl login`, in `${XDG_CONFIG_HOME:-~/.config}/hooks/logins`. Each line has a URL and a token.
 //! Only the current user can read the file.
 
-use crate::dev::discovery;
+use crate::discovery;
 use crate::output::note;
 use anyhow::{Context, Result};
 use hooks_core::ExposeSecret as _;

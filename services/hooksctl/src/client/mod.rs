@@ -12,9 +12,7 @@ pub mod stream;
 mod subscribe;
 pub mod target;
 
-pub use failure::{
-    Rejection, cause, create_token, database_not_running, no_response, not_running, unreachable,
-};
+pub use failure::{Rejection, cause, create_token, no_response, not_running, unreachable};
 pub use inspector::{Inspector, RejectedLookup};
 pub use pages::Pages;
 
@@ -95,7 +93,7 @@ impl Endpoint {
         if let Some(name) = base.domain().filter(|name| is_localhost(name)) {
             builder = builder.resolve_to_addrs(name, &LOOPBACK.map(|address| (address, 0).into()));
         }
-        let published = crate::dev::compose::published(service, &base);
+        let published = crate::compose::published(service.name(), &base);
         // The inspector accepts only known host names, and puts the name into links.
         if let Some(host) = published.as_ref().and_then(|url| url.authority().parse().ok()) {
             builder = builder.default_headers([(reqwest::header::HOST, host)].into_iter().collect());
@@ -133,7 +131,7 @@ impl Endpoint {
     /// The same service at the address that a browser can open.
     pub fn for_browser(&self) -> Self {
         let base =
-            crate::dev::compose::published(self.service, &self.base).unwrap_or_else(|| self.base.clone());
+            crate::compose::published(self.service.name(), &self.base).unwrap_or_else(|| self.base.clone());
         Self { base, ..self.clone() }
     }
 

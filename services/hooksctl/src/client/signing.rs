@@ -7,10 +7,10 @@ use crate::output::with_commands;
 use anyhow::Result;
 use hooks_api::FieldError;
 use hooks_core::Config;
+use hooks_core::config::ConfigError;
 use hooks_core::config::declared;
-use hooks_core::config::{self, ConfigError, Service};
 use hooks_http1::Request;
-use hooks_verify::{Settings, Signer, Verifier, can_sign, public_address};
+use hooks_verify::{Signer, Verifier, can_sign, public_address};
 use std::path::{Path, PathBuf};
 use time::OffsetDateTime;
 
@@ -66,7 +66,7 @@ pub fn compile(definition: &Definition) -> Result<Signing> {
 pub fn check(path: &Path, config: &Config) -> Result<(), CommandError> {
     let mut errors = Vec::new();
     for source in config.file_sources().values() {
-        let compiled = Verifier::compile(&Settings::read(&source.verification(config)));
+        let compiled = Verifier::compile(&source.verification(config));
         let preset = compiled.as_ref().ok().and_then(|compiled| compiled.verifier.preset());
         if let Some(Err(error)) = source.recover.as_ref().map(|recover| recover.check(preset)) {
             errors.push(FieldError::new(format!("sources.{}.recover", source.name), error));
@@ -93,34 +93,6 @@ pub fn invalid_source(origin: &Origin, name: &str, errors: &[hooks_verify::Setti
     };
     let errors = errors.iter().map(|error| field_error(name, error)).collect();
     CommandError::failed(ConfigError::in_file(path, errors).to_string())
-}
-
-/// Loads the file. Ignores errors that only concern other sources, such as a variable that is set only where ingest
-/// runs.
-pub fn load(path: &Path, name: &str) -> Result<Config> {
-    let error = match config::load(path, Service::Hooksctl) {
-        Ok(config) => return Ok(config),
-        Err(error) => error,
-    };
-    if error.errors.iter().any(|(_, problem)| concerns(&problem.field, name)) {
-        return Err(CommandError::usage(error.to_string()).into());
-    }
-    load_with_placeholders(path).map_err(|_| CommandError::usage(error.to_string()).into())
-}
-
-fn concerns(key: &str, name: &str) -> bool {
-    match key.strip_prefix("sources.") {
-        Some(rest) => rest == name || rest.starts_with(&format!("{name}.")),
-        None => true,
-    }
-}
-
-/// Loads the file with a placeholder for every variable that is not set.
-fn load_with_placeholders(path: &Path) -> Result<Config, ConfigError> {
-    let text = std::fs::read_to_string(path).unwrap_or_default();
-    let folder = path.parent().unwrap_or(Path::new("")).to_owned();
-    let lookup = |name: &str| std::env::var(name).ok().or_else(|| Some("unset".to_owned()));
-    config::parse(&path.display().to_string(), &text, &folder, Service::Hooksctl, &lookup)
 }
 
 impl Signing {
@@ -167,18 +139,5 @@ impl Signing {
             request.body = body.into();
         }
         Ok(())
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn errors_of_other_sources_are_ignored() {
-        assert!(concerns("sources.demo.secret", "demo"));
-        assert!(concerns("sources.demo", "demo"));
-        assert!(concerns("push.lease", "demo"));
-        assert!(!concerns("sources.demo2.secret", "demo"));
     }
 }

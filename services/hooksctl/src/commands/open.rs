@@ -2,8 +2,8 @@
 
 use crate::args::Global;
 use crate::client::{ServiceKind, not_running};
-use crate::dev::compose::advice;
-use crate::dev::discovery::DevFolder;
+use crate::compose::advice;
+use crate::discovery::DevFolder;
 use crate::error::CommandError;
 use crate::interrupt::Interrupts;
 use crate::output::{line, note, with_commands};

@@ -1,7 +1,7 @@
 //! `hooksctl publish`: publishes an event of your own application.
 
 use crate::args::{Global, read_data};
-use crate::dev::discovery::DevFolder;
+use crate::discovery::DevFolder;
 use crate::error::CommandError;
 use crate::output::fields::json_line;
 use crate::output::{line, note};
@@ -48,11 +48,12 @@ pub async fn run(global: &Global, args: Args) -> Result<()> {
     let event = PublishRequest { event_type: args.event_type, data: &data, key: args.key, headers };
     let mut ingest = global.ingest()?;
     if let Some(admin) =
-        crate::dev::compose::token(ingest.service, &ingest.base).filter(|_| !ingest.has_token())
+        crate::compose::token(ingest.service.name(), &ingest.base).filter(|_| !ingest.has_token())
     {
         ingest = ingest.with_token(crate::dev::publish_token(&admin, &args.source).await?);
     }
-    if let Some(folder) = DevFolder::find().filter(|folder| folder.runs(&ingest)) {
+    if let Some(folder) = DevFolder::find().filter(|folder| folder.runs(ingest.service.name(), &ingest.base))
+    {
         crate::dev::update_publish_token(&folder).await?;
     }
     let stored = ingest.publish(&args.source, &event).await?;

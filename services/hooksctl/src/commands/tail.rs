@@ -1,6 +1,5 @@
 //! `hooksctl tail`: prints events as they arrive.
 
-use crate::args::ranges::Ranges;
 use crate::args::timestamp::parse_since;
 use crate::args::{Global, Where};
 use crate::client::stream::{Comment, Connected, Item, Message, MessageBody, Missed, Queue, ReaderOptions};
@@ -10,6 +9,7 @@ use crate::output::fields::time;
 use crate::output::{
     Colour, Column, Columns, Screen, counted, excerpt, printable, size, stdout_is_terminal, with_commands,
 };
+use crate::ranges::Ranges;
 use anyhow::Result;
 use futures_util::stream::{self, BoxStream, Stream, StreamExt as _, select_all};
 use hooks_api::push::settings::Start;

@@ -6,9 +6,9 @@ pub mod roles;
 pub mod sources;
 pub mod store;
 
-use crate::client::database_not_running;
-use crate::dev::discovery::DevFolder;
+use crate::discovery::DevFolder;
 use crate::error::CommandError;
+use crate::output::{own_command, with_commands};
 use anyhow::Result;
 use hooks_core::db::{
     Connection, ConnectionOptions, Failure, SchemaState, Target, check_schema, connect as open, describe,
@@ -86,4 +86,11 @@ pub fn failed(error: tokio_postgres::Error) -> anyhow::Error {
         .into(),
         _ => CommandError::failed(format!("the database rejects the statement: {}", describe(&error))).into(),
     }
+}
+
+/// The error if the database of `hooksctl dev` does not run.
+fn database_not_running() -> CommandError {
+    let another = format!("HOOKS_DATABASE_URL=postgres://… {}", own_command());
+    let commands = [("start it", "hooksctl dev"), ("or use another", another.as_str())];
+    CommandError::unreachable(with_commands("the relay is not running", &commands))
 }

@@ -118,7 +118,7 @@ fn summary(row: &tokio_postgres::Row, snapshot: &Snapshot, has_file: bool) -> So
 
 /// The settings of a source's verifier. A managed source is valid before it has a secret.
 pub fn verification(source: &Source, config: &Config) -> Settings {
-    Settings { secret_is_optional: source.managed.is_some(), ..Settings::read(&source.verification(config)) }
+    Settings { secret_is_optional: source.managed.is_some(), ..source.verification(config) }
 }
 
 /// Whether a managed source has no secret, although its scheme needs one.

@@ -1,16 +1,16 @@
 //! Creates `hooks.yaml` if it is missing, checks it before anything starts, and watches it for changes.
 
-use super::discovery::NAME;
 use super::folder::Folder;
 use super::secrets;
 use super::secrets::{DEMO_SECRET, TRY_SECRET};
 use super::service::Change;
 use crate::client::signing;
+use crate::discovery::NAME;
 use crate::error::CommandError;
 use anyhow::{Context, Result};
 use hooks_core::config::{self, Service, Source};
 use hooks_core::{Config, ExposeSecret as _, Secret};
-use hooks_verify::{Settings, mistaken_secrets};
+use hooks_verify::mistaken_secrets;
 use serde_json::{Value, json};
 use std::path::{Path, PathBuf};
 
@@ -101,7 +101,7 @@ impl ConfigFile {
     /// A warning for each secret that looks like another credential, such as an API key.
     pub fn mistaken_secrets(&self) -> Vec<String> {
         let of_source = |source: &Source| -> Vec<String> {
-            let mistakes = mistaken_secrets(&Settings::read(&source.verification(&self.config)));
+            let mistakes = mistaken_secrets(&source.verification(&self.config));
             mistakes.iter().map(|mistake| format!("sources.{}.{mistake}", source.name)).collect()
         };
         self.config.file_sources().values().flat_map(of_source).collect()

@@ -1,10 +1,10 @@
 //! Migrates the development database and stores the folder's tokens in it.
 
 use super::console::Console;
-use super::discovery::DevFolder;
 use super::secrets::{Passwords, Tokens};
 use crate::database::roles::Choice;
 use crate::database::{connect, connect_to, failed, migrations, store};
+use crate::discovery::DevFolder;
 use anyhow::Result;
 use hooks_api::TokenKind;
 use hooks_core::ExposeSecret as _;

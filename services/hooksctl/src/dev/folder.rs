@@ -1,6 +1,6 @@
 //! The `.hooks` folder of a running `dev`: locked, and readable by the current user only.
 
-use super::discovery::{LOCK, NAME};
+use crate::discovery::{LOCK, NAME};
 use crate::error::CommandError;
 use crate::output::with_commands;
 use anyhow::{Context, Result};
@@ -110,8 +110,8 @@ fn lock(folder: &Path) -> Result<File> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::dev::process::TURN;
     use crate::error::{Exit, ExitExt as _};
+    use crate::process::TURN;
     use std::os::unix::fs::MetadataExt;
 
     #[test]

@@ -5,6 +5,7 @@ use super::console::{Console, own_name};
 use super::lines;
 use crate::output::{Mark, printable};
 use hooks_api::push::{DISABLED_BY_WORKER, describe_state_reason};
+use hooks_core::logging::target;
 use serde::Deserialize;
 use serde_json::{Map, Value};
 
@@ -13,6 +14,7 @@ use serde_json::{Map, Value};
 struct Record {
     level: Level,
     message: String,
+    target: String,
     /// The remaining members. Each message has its own.
     #[serde(flatten)]
     members: Map<String, Value>,
@@ -39,7 +41,7 @@ impl Record {
 }
 
 /// Members that every log line has, and that `dev` does not print.
-const COMMON: [&str; 3] = ["time", "service", "target"];
+const COMMON: [&str; 2] = ["time", "service"];
 
 /// Shows a line that a service has written.
 pub fn show(console: Console, service: &str, line: &str) {
@@ -49,18 +51,15 @@ pub fn show(console: Console, service: &str, line: &str) {
         _ => return console.log(service, line),
     };
     let text = |name: &str| record.member(name).unwrap_or_default();
-    let message = printable(&record.message);
-    if message == "duplicate" {
-        let subject = format!("{}/{}", text("source"), text("sequence"));
-        return lines::print(console, &subject, "", Mark::Good, "duplicate, not stored again", None);
-    }
-    match record.level {
-        Level::Error | Level::Warn => {}
-        Level::Info | Level::Debug | Level::Trace => return,
-    }
-    match rejected(&record) {
-        Some((source, why, explained)) => {
+    match record.target.as_str() {
+        target::DUPLICATE => {
+            let subject = format!("{}/{}", text("source"), text("sequence"));
+            lines::print(console, &subject, "", Mark::Good, "duplicate, not stored again", None);
+        }
+        target::REJECTED => {
+            let source = text("source");
             let fix = format!("{} signature explain {source}", own_name());
+            let (why, explained) = rejection(&text("reason"), &text("detail"));
             lines::print(
                 console,
                 &source,
@@ -70,23 +69,23 @@ pub fn show(console: Console, service: &str, line: &str) {
                 explained.then_some(&fix),
             );
         }
-        // `hooksctl sources check` explains weak verifiers, and each failed delivery has its own line.
-        None if message.starts_with("sources.") || message == "deliveries failed" => {}
-        None if message == "subscription disabled" => {
+        target::SUBSCRIPTION_DISABLED => {
             let stored = text("reason");
             let reason = describe_state_reason(Some(DISABLED_BY_WORKER), &stored);
             console.warn(&format!("a push subscription was disabled: {reason}"));
         }
-        None => console.warn(&format!("{service}: {message}{}", fields(&record))),
+        // `hooksctl sources check` explains weak verifiers, and each failed delivery has its own line.
+        target::SOURCE_WARNING | target::DELIVERIES_FAILED => {}
+        _ if matches!(record.level, Level::Error | Level::Warn) => {
+            console.warn(&format!("{service}: {}{}", printable(&record.message), fields(&record)));
+        }
+        _ => {}
     }
 }
 
-/// The source of a rejected request, why it was rejected, and whether `signature explain` knows more.
-fn rejected(record: &Record) -> Option<(String, String, bool)> {
-    let text = |name: &str| record.member(name);
-    let (_, detail) = record.message.split_once("request not accepted: ")?;
-    let why = if text("reason")? != detail { printable(detail) } else { detail.replace('_', " ") };
-    Some((text("source")?, why, detail != "unavailable"))
+/// Why a request was rejected, and whether `signature explain` knows more. Without details, `detail` repeats `reason`.
+fn rejection(reason: &str, detail: &str) -> (String, bool) {
+    (if detail == reason { reason.replace('_', " ") } else { detail.to_owned() }, reason != "unavailable")
 }
 
 fn fields(record: &Record) -> String {
@@ -103,23 +102,17 @@ mod tests {
     }
 
     #[test]
-    fn rejected_requests_are_recognised() {
-        let record = read(
-            r#"{"level":"warn","message":"request not accepted: header webhook-signature is missing or empty",
-                "source":"demo","reason":"missing_header","request_id":"req_1"}"#,
-        );
-        let why = "header webhook-signature is missing or empty".to_owned();
-        assert_eq!(rejected(&record), Some(("demo".to_owned(), why, true)));
-        let record = read(
-            r#"{"level":"warn","message":"request not accepted: too_large","source":"demo","reason":"too_large"}"#,
-        );
-        assert_eq!(rejected(&record), Some(("demo".to_owned(), "too large".to_owned(), true)));
-        assert_eq!(rejected(&read(r#"{"level":"warn","message":"not ready","reason":"x"}"#)), None);
+    fn rejection_shows_the_detail_or_else_the_reason_in_words() {
+        let detail = "header x_signature is missing or empty";
+        assert_eq!(rejection("missing_header", detail), (detail.to_owned(), true));
+        assert_eq!(rejection("too_large", "too_large"), ("too large".to_owned(), true));
+        assert_eq!(rejection("unavailable", "unavailable"), ("unavailable".to_owned(), false));
     }
 
     #[test]
     fn other_members_of_a_record_are_its_fields() {
-        let record = read(r#"{"level":"warn","message":"m","condition":"database","rows":3}"#);
+        let record =
+            read(r#"{"level":"warn","message":"m","target":"hooks_core","condition":"database","rows":3}"#);
         assert_eq!(fields(&record), " condition=database rows=3");
     }
 }

@@ -1,10 +1,8 @@
-//! The development relay: `hooksctl dev` runs it, and the other commands find it through [`discovery`].
+//! The development relay: `hooksctl dev` runs it, and the other commands find it through [`crate::discovery`].
 
-pub mod compose;
 mod config;
 mod console;
 mod database;
-pub mod discovery;
 mod feed;
 mod folder;
 mod lines;
@@ -12,7 +10,6 @@ mod logs;
 mod orphans;
 mod ports;
 pub mod postgres;
-mod process;
 mod run;
 mod secrets;
 mod service;

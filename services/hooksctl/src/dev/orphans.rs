@@ -2,7 +2,7 @@
 
 use super::console::Console;
 use super::folder::Folder;
-use super::process::{Identity, signal};
+use crate::process::{Identity, signal};
 use parking_lot::Mutex;
 use rustix::process::Signal;
 use std::collections::BTreeMap;

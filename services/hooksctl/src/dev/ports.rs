@@ -74,7 +74,7 @@ mod tests {
 
     #[test]
     fn error_for_a_taken_port_names_the_service_and_a_solution() {
-        let _turn = crate::dev::process::TURN.blocking_lock();
+        let _turn = crate::process::TURN.blocking_lock();
         let base = (20_000..60_000).find(|base| check(*base).is_ok()).expect("four free ports");
         let _taken = TcpListener::bind((Ipv4Addr::LOCALHOST, base + 1)).expect("free a moment ago");
         let error = check(base).expect_err("taken").to_string();

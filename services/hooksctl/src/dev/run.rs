@@ -2,7 +2,6 @@
 
 use super::config::ConfigFile;
 use super::console::Console;
-use super::discovery::{URLS, sign_in_link};
 use super::feed::Feed;
 use super::folder::Folder;
 use super::orphans::Registry;
@@ -12,6 +11,7 @@ use super::services::{Common, Services};
 use super::welcome::{Urls, Welcome};
 use super::{database, orphans, ports, secrets, services, welcome};
 use crate::client::{Endpoint, ServiceKind};
+use crate::discovery::{URLS, sign_in_link};
 use anyhow::{Context, Result};
 use hooks_core::Secret;
 use std::path::{Path, PathBuf};

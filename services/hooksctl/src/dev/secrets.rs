@@ -1,8 +1,8 @@
 //! The secrets of a development installation. They are created once and stored in `.hooks`.
 
-use super::discovery::{SECRET_KEYS, TOKENS, lookup};
 use super::folder::Folder;
 use crate::database::roles::ROLES;
+use crate::discovery::{SECRET_KEYS, TOKENS, lookup};
 use anyhow::{Context, Result};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;

@@ -4,7 +4,7 @@ use super::console::Console;
 use super::logs;
 use super::orphans::Registry;
 use super::ports::Ports;
-use super::process::signal;
+use crate::process::signal;
 use anyhow::{Context, Result};
 use hooks_core::ExposeSecret as _;
 use hooks_core::Secret;

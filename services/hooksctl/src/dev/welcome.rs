@@ -142,7 +142,7 @@ pub fn show_all(console: Console, folder: &Path, welcome: &Welcome<'_>, tokens: 
         label("tokens"),
         hint(&tokens.listener),
         hint(&tokens.admin),
-        folder.join(crate::dev::discovery::TOKENS).display()
+        folder.join(crate::discovery::TOKENS).display()
     ));
     console.bare("");
 }

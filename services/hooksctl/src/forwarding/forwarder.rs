@@ -1,6 +1,6 @@
 //! Sends one event to the target, byte for byte, one attempt at a time.
 
-use super::Changes;
+use super::{AttemptResult, Changes};
 use crate::client::Endpoint;
 use crate::client::signing::Signing;
 use crate::client::stream::Message;
@@ -13,19 +13,6 @@ use hooks_http1::{HOPS, forwarded_headers, hops};
 use hooks_verify::Locations;
 use std::time::{Duration, Instant};
 use time::OffsetDateTime;
-
-/// The result of one attempt.
-#[derive(Debug)]
-pub enum AttemptResult {
-    Delivered(u16),
-    /// The target responded, but not with 2xx.
-    Rejected(TargetResponse),
-    NoResponse(TargetError),
-    /// The script has cancelled the event. Nothing was sent.
-    Cancelled,
-    /// The script has failed, or the path is unsafe. Nothing was sent.
-    Unsendable(String),
-}
 
 /// One attempt to deliver an event.
 #[derive(Debug)]
@@ -46,55 +33,6 @@ impl Attempt {
             AttemptResult::NoResponse(_) | AttemptResult::Cancelled | AttemptResult::Unsendable(_) => None,
         }
     }
-}
-
-impl AttemptResult {
-    /// Why the attempt failed, and what to do.
-    pub fn explanation(&self) -> Option<String> {
-        let reason = self.reason()?;
-        Some(match self.advice() {
-            Some(advice) => format!("{reason}; {advice}"),
-            None => reason,
-        })
-    }
-
-    /// Why the attempt failed.
-    pub fn reason(&self) -> Option<String> {
-        match self {
-            AttemptResult::Delivered(_) | AttemptResult::Cancelled => None,
-            AttemptResult::Unsendable(reason) => Some(reason.clone()),
-            AttemptResult::Rejected(response) => Some(explain(response)),
-            AttemptResult::NoResponse(error) => Some(error.to_string()),
-        }
-    }
-
-    /// What to do if another attempt would fail for the same reason.
-    pub fn advice(&self) -> Option<&'static str> {
-        match self {
-            AttemptResult::Rejected(response) if is_redirect(response) => {
-                Some("forward does not follow redirects: give the final URL with --to")
-            }
-            AttemptResult::NoResponse(TargetError::Tls(..)) => Some(
-                "to trust its certificate, give it with --cacert FILE, or --insecure for one on this machine or a \
-                 private network",
-            ),
-            _ => None,
-        }
-    }
-}
-
-fn is_redirect(response: &TargetResponse) -> bool {
-    (300..400).contains(&response.head.status)
-}
-
-fn explain(response: &TargetResponse) -> String {
-    if is_redirect(response) {
-        let to = response.head.header("location").map_or("nowhere".to_owned(), crate::output::printable);
-        return format!("redirects to {to}");
-    }
-    let text = String::from_utf8_lossy(&response.excerpt);
-    let line = text.lines().map(str::trim).find(|line| !line.is_empty()).unwrap_or_default();
-    crate::output::printable(&line.chars().take(120).collect::<String>())
 }
 
 /// Sends events to one target.

@@ -1,14 +1,14 @@
 //! Prints what `forward` and `replay` do: in columns, or as JSON.
 
 use super::Next;
-use super::forwarder::{Attempt, AttemptResult};
-use crate::args::ranges::Ranges;
+use super::{Attempt, AttemptResult};
 use crate::client::stream::Message;
 use crate::client::target::TargetError;
 use crate::output::{
     Colour, Column, Columns, Mark, Paint, Screen, duration, hanging, is_unicode, printable, rfc3339,
     stdout_is_terminal, stdout_width, time_of_day,
 };
+use crate::ranges::Ranges;
 use anyhow::Result;
 use console::measure_text_width;
 use serde::Serialize;

@@ -1,7 +1,7 @@
 //! Decides what to do after an attempt. One event must not hold back the others for long: an application that was down
 //! for a while rejects old signatures, however often they are sent.
 
-use super::forwarder::{Attempt, AttemptResult};
+use super::{Attempt, AttemptResult};
 use crate::client::target::TargetError;
 use std::time::Duration;
 

@@ -19,7 +19,7 @@ pub use screen::Screen;
 pub use table::{Column, Columns, Table, cut, fold, hanging, shortened, stdout_width, terminal_width};
 pub use text::{counted, duration, excerpt, latency, printable, quoted, size};
 
-use crate::dev::compose::advice;
+use crate::compose::advice;
 use crate::error::{CommandError, Exit};
 use std::io::{IsTerminal, Write};
 
@@ -101,6 +101,14 @@ fn finish(written: std::io::Result<()>) -> anyhow::Result<()> {
 
 pub fn stdout_is_terminal() -> bool {
     std::io::stdout().is_terminal()
+}
+
+/// The current command without its options and URLs, which can contain secrets.
+pub fn own_command() -> String {
+    let is_plain = |word: &String| !word.starts_with('-') && !word.contains("://");
+    let words =
+        std::env::args().skip(1).take_while(is_plain).map(|word| format!(" {}", quoted(&printable(&word))));
+    format!("hooksctl{}", words.collect::<String>())
 }
 
 #[cfg(test)]

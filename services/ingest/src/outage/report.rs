@@ -2,7 +2,7 @@
 //! a session, and subscribers of `hooks.system` afterwards.
 
 use super::{Outages, Status};
-use crate::lane::notifier::Notifier;
+use crate::notifier::Notifier;
 use crate::sources::CurrentSources;
 use crate::store;
 use hooks_api::overview::StoreProblem;

@@ -2,8 +2,6 @@
 
 mod event;
 mod route;
-mod tokens;
 
 pub use event::Published;
 pub use route::publish;
-pub use tokens::Tokens;

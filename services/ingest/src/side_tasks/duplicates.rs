@@ -1,6 +1,7 @@
 //! Duplicates of stored events. They are recorded after the response. If the provider never retries by itself, the
 //! event is redelivered before the response.
 
+use crate::event::Redelivery;
 use crate::store;
 use hooks_core::db::{Pool, StoreError, notify_once};
 use std::collections::HashMap;
@@ -9,17 +10,6 @@ use tokio::sync::mpsc;
 
 /// When the queue is full, duplicates are not recorded. The record is only for information.
 const QUEUE_CAPACITY: usize = 1_000;
-
-/// What a duplicate caused.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Redelivery {
-    /// It was only recorded: the provider retries by itself, or ingest requested the delivery.
-    NotRequested,
-    /// Listeners and push subscriptions get the event again.
-    Started,
-    /// The event was delivered too recently or too often.
-    RateLimited,
-}
 
 /// Cheap to clone.
 #[derive(Debug, Clone)]

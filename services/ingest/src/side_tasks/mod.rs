@@ -8,8 +8,6 @@ mod duplicates;
 mod handshakes;
 pub mod rejected;
 
-pub use duplicates::Redelivery;
-
 use crate::dependencies::Dependencies;
 use crate::error::IngestError;
 use crate::fetch::HttpFetch;

@@ -4,7 +4,7 @@ use super::{CapturedSecret, ReadySource};
 use crate::error::IngestError;
 use hooks_core::config::Source;
 use hooks_core::db::{Connection, StoreError};
-use hooks_core::logging::printable;
+use hooks_core::logging::{printable, target};
 use hooks_core::sources::{Entry, LiveSources, Snapshot};
 use hooks_core::{ExposeSecret as _, Secret};
 use hooks_verify::KeyStore;
@@ -239,7 +239,7 @@ impl CurrentSources {
         match ReadySource::compile(source, snapshot.config(), captured, &self.0.keys) {
             Ok((ready, warnings)) => {
                 for warning in warnings.iter().filter(|_| is_new) {
-                    log::warn!("sources.{}: {warning}", source.name);
+                    log::warn!(target: target::SOURCE_WARNING, "sources.{}: {warning}", source.name);
                 }
                 Served::Ready(Arc::new(ready))
             }

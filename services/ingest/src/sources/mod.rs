@@ -6,7 +6,7 @@ pub mod vault;
 
 pub use current::{CurrentSources, Served, Sources};
 
-use crate::side_tasks::Redelivery;
+use crate::event::Redelivery;
 use hooks_core::config::{DEFAULT_BODY_LIMIT, DedupeWindow, Recover, Source};
 use hooks_core::service::StartError;
 use hooks_core::{Config, ExposeSecret as _, Secret};
@@ -157,7 +157,7 @@ pub fn check(config: &Config) -> Result<(), StartError> {
 }
 
 fn settings(source: &Source, config: &Config, captured: Option<&CapturedSecret>) -> Settings {
-    let mut settings = Settings::read(&source.verification(config));
+    let mut settings = source.verification(config);
     settings.secret_is_optional = source.managed.is_some();
     if let Some(captured) = captured {
         // The captured secret comes first, because responses to handshakes are signed with the first one.

@@ -186,7 +186,7 @@ fn decoded(name: &str) -> String {
 
 fn scheme(source: &Source, config: &Config) -> Scheme {
     let verifier = source.verifier.as_str().unwrap_or("custom").to_owned();
-    let mut settings = Settings::read(&source.verification(config));
+    let mut settings = source.verification(config);
     settings.verify_token = Some(Secret::from(NO_SECRET));
     let needs_secret = source.managed.as_ref().is_some_and(|managed| managed.secrets == 0)
         && Verifier::compile(&Settings { secret_is_optional: true, ..settings.clone() })

@@ -5,8 +5,8 @@
 //! async fn list(context: RequestContext, Query(query): Query<UserQuery>) -> Result<Json<Page<User>>, Error>
 //! ```
 
+use super::description::{Described, Description};
 use super::error::Error;
-use super::route::{Described, Description};
 use super::{RequestContext, Response};
 use futures_util::future::BoxFuture;
 use serde::Serialize;

@@ -1,7 +1,8 @@
 //! The API's description, made from the table of routes and the types that handlers read and write.
 
 use super::access::Access;
-use super::route::{Described, Description, Route};
+use super::description::{Described, Description};
+use super::route::Route;
 use hooks_api::ErrorResponse;
 use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;

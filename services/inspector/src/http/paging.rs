@@ -62,14 +62,3 @@ pub fn parse_age(key: Option<ByAge>) -> Result<Option<(OffsetDateTime, Uuid)>, E
         OffsetDateTime::from_unix_timestamp_nanos(nanos).ok().filter(|at| (1970..=9999).contains(&at.year()));
     Ok(Some((at.ok_or(Error::invalid("cursor: must come from a `next` link"))?, id)))
 }
-
-/// The start of a requested period: the later of `from` and the time that lies `last` before now.
-pub fn period_start(
-    last: Option<&str>,
-    from: Option<OffsetDateTime>,
-) -> Result<Option<OffsetDateTime>, Error> {
-    let Some(last) = last else { return Ok(from) };
-    let period = hooks_api::duration::parse(last).map_err(|error| error.within("last"))?;
-    let start = (OffsetDateTime::now_utc() - period).max(OffsetDateTime::UNIX_EPOCH);
-    Ok(Some(start).max(from))
-}

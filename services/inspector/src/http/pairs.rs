@@ -1,11 +1,11 @@
 //! The names and values of a query string or a form.
 
 use super::error::Error;
-use super::paging::period_start;
 use hooks_api::FieldError;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde::de::DeserializeOwned;
 use std::str::FromStr;
+use time::OffsetDateTime;
 
 /// Everything except the unreserved characters of RFC 3986.
 const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
@@ -88,7 +88,7 @@ impl Pairs {
         }
     }
 
-    pub fn timestamp(&self, name: &str) -> Result<Option<time::OffsetDateTime>, Error> {
+    pub fn timestamp(&self, name: &str) -> Result<Option<OffsetDateTime>, Error> {
         self.get(name)
             .map(|text| {
                 hooks_api::timestamp::parse(text).map_err(|error| Error::invalid(format!("{name}: {error}")))
@@ -97,7 +97,7 @@ impl Pairs {
     }
 
     /// The start of the requested period: `from`, or `last` for a period before now.
-    pub fn period_start(&self) -> Result<Option<time::OffsetDateTime>, Error> {
+    pub fn period_start(&self) -> Result<Option<OffsetDateTime>, Error> {
         period_start(self.get("last"), self.timestamp("from")?)
     }
 
@@ -137,6 +137,17 @@ impl std::fmt::Display for Pairs {
         }
         Ok(())
     }
+}
+
+/// The start of a requested period: the later of `from` and the time that lies `last` before now.
+pub fn period_start(
+    last: Option<&str>,
+    from: Option<OffsetDateTime>,
+) -> Result<Option<OffsetDateTime>, Error> {
+    let Some(last) = last else { return Ok(from) };
+    let period = hooks_api::duration::parse(last).map_err(|error| error.within("last"))?;
+    let start = (OffsetDateTime::now_utc() - period).max(OffsetDateTime::UNIX_EPOCH);
+    Ok(Some(start).max(from))
 }
 
 #[cfg(test)]

@@ -1,17 +1,13 @@
 //! One route: method, path, who may use it, the handler, and its part of the API description.
 
 use super::access::Access;
+use super::description::Description;
 use super::error::Error;
 use super::handler::Handler;
 use super::{Pairs, RequestContext, Response};
 use futures_util::future::BoxFuture;
-use utoipa::openapi::RefOr;
-use utoipa::openapi::path::Parameter;
-use utoipa::openapi::schema::Schema;
 
 type BoxedHandler = Box<dyn Fn(RequestContext) -> BoxFuture<'static, Result<Response, Error>> + Send + Sync>;
-type Named = (String, RefOr<Schema>);
-
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Method {
     Get,
@@ -42,39 +38,6 @@ impl Method {
             Method::Delete => actix_web::http::Method::DELETE,
         }
     }
-}
-
-/// A type of the API description: its name, its schema, and the schemas it refers to.
-#[derive(Debug, Clone, Copy)]
-pub struct Described {
-    pub name: fn() -> String,
-    pub schema: fn() -> RefOr<Schema>,
-    pub others: fn(&mut Vec<Named>),
-}
-
-impl Described {
-    pub fn new<T: utoipa::ToSchema>() -> Self {
-        Self { name: || T::name().into_owned(), schema: T::schema, others: T::schemas }
-    }
-}
-
-/// A route's part of the API description. The handler's types fill all but the texts and the media types.
-#[derive(Default, derive_more::Debug)]
-pub struct Description {
-    /// Generated clients name their functions after it.
-    pub operation_id: &'static str,
-    pub summary: &'static str,
-    #[debug(skip)]
-    pub query: Vec<Parameter>,
-    pub body: Option<Described>,
-    pub body_required: bool,
-    /// The required members of the body, if they differ from those of its type.
-    pub required_members: Option<&'static [&'static str]>,
-    /// The statuses of success.
-    pub statuses: &'static [u16],
-    pub response: Option<Described>,
-    /// The media types of a response that has no JSON schema.
-    pub media: &'static [&'static str],
 }
 
 /// Enough for forms and small JSON bodies.

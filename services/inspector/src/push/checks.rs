@@ -1,15 +1,31 @@
 //! Checks the settings of a subscription before they are saved. No message contains a secret.
 
 use super::error::OperatorError;
-use super::subscriptions::SettingsContext;
 use hooks_api::FieldError;
 use hooks_api::push::encrypted::{SecretText, Tls};
 use hooks_api::push::settings::Settings;
+use hooks_core::audit::Actor;
+use hooks_core::sealed::Keyring;
 use hooks_http1::Pem;
-use hooks_http1::destination::{Blocked, ResolveError};
+use hooks_http1::destination::{Blocked, Policy, ResolveError, Resolver};
+use hooks_transform::Runner;
+use std::sync::Arc;
 
 /// The limit of the column `url`.
 const MAX_URL_BYTES: usize = 2048;
+
+/// Who changes the settings or the secret of a subscription, and what that needs.
+#[derive(Clone, derive_more::Debug)]
+pub struct SettingsContext {
+    pub actor: Actor,
+    #[debug(skip)]
+    pub keyring: Keyring,
+    pub policy: Policy,
+    #[debug(skip)]
+    pub resolver: Arc<dyn Resolver>,
+    /// Checks scripts.
+    pub scripts: Runner,
+}
 
 /// Checks the URLs and the script, unless `checked` has the same ones. This can take seconds, so hold no lock.
 ///

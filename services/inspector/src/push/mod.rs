@@ -29,8 +29,8 @@ pub use store::statements::STATEMENTS;
 
 use crate::http::RequestContext;
 use crate::http::error::Error;
+use checks::SettingsContext;
 use hooks_api::ErrorCode;
-use subscriptions::SettingsContext;
 
 /// Builds what is needed to encrypt secrets and to check destinations.
 pub fn settings_context(context: &RequestContext) -> Result<SettingsContext, Error> {

@@ -1,10 +1,10 @@
 //! Rotates signing secrets and explains which one signs.
 
+use super::checks::SettingsContext;
 use super::delivery_detail::show_time;
 use super::error::OperatorError;
 use super::secret_format::{fit_secret, mint_secret};
 use super::store::statements::{ROTATE_SECRET, SECRETS};
-use super::subscriptions::SettingsContext;
 use super::transaction::lock;
 use hooks_api::push::Subscription;
 use hooks_api::{FieldError, SubscriptionId};

@@ -1,6 +1,6 @@
 //! Creates, changes and deletes push subscriptions.
 
-use super::checks::{check_pem, slow_errors};
+use super::checks::{SettingsContext, check_pem, slow_errors};
 use super::encrypted;
 use super::error::OperatorError;
 use super::secret_format::{fit_secret, mint_secret};
@@ -13,29 +13,14 @@ use hooks_api::{FieldError, SubscriptionId, SubscriptionState};
 use hooks_core::audit::{Actor, Entry, record};
 use hooks_core::backlog;
 use hooks_core::db::{Connection, notify_once, transaction};
-use hooks_core::sealed::{Keyring, Location};
+use hooks_core::sealed::Location;
 use hooks_core::{ExposeSecret as _, Secret};
 use hooks_core::{encrypted_settings, ids};
-use hooks_http1::destination::{Policy, Resolver, origin};
-use hooks_transform::Runner;
+use hooks_http1::destination::origin;
 use serde_json::{Map, Value, json};
-use std::sync::Arc;
 use time::OffsetDateTime;
 use tokio_postgres::error::SqlState;
 use tokio_postgres::types::Json;
-
-/// Who changes the settings or the secret of a subscription, and what that needs.
-#[derive(Clone, derive_more::Debug)]
-pub struct SettingsContext {
-    pub actor: Actor,
-    #[debug(skip)]
-    pub keyring: Keyring,
-    pub policy: Policy,
-    #[debug(skip)]
-    pub resolver: Arc<dyn Resolver>,
-    /// Checks scripts.
-    pub scripts: Runner,
-}
 
 fn or_invalid(errors: Vec<FieldError>) -> Result<(), OperatorError> {
     if errors.is_empty() { Ok(()) } else { Err(OperatorError::Invalid { errors }) }

@@ -15,7 +15,6 @@ mod event_pages;
 mod events;
 mod export;
 mod help;
-mod layers;
 mod link;
 mod live;
 mod managed_sources;

@@ -4,6 +4,7 @@ use super::entry::{Entry, EntryPage};
 use super::ring::{Found, Ring};
 use super::selection::Selectors;
 use crate::metrics::SourceMetrics;
+use crate::rules::SourceRules;
 use crate::store::Head;
 use parking_lot::{Mutex, RwLock};
 use std::collections::VecDeque;
@@ -15,15 +16,6 @@ use tokio::sync::watch;
 /// Limits of the replays kept for listeners that have not read them yet.
 const MAX_REPLAYS: usize = 256;
 const MAX_REPLAY_BYTES: usize = 8 << 20;
-
-/// What the configuration says about a source.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct SourceRules {
-    /// A first drain skips events older than this. None if ingest accepts events of any age.
-    pub skew: Option<Duration>,
-    /// Send nothing until the source is resumed.
-    pub paused: bool,
-}
 
 #[derive(Debug)]
 pub struct Feed {

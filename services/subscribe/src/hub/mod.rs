@@ -13,7 +13,7 @@ mod ring;
 mod selection;
 
 pub use entry::{Entry, EntryPage};
-pub use feed::{Attached, Feed, Next, SourceRules};
+pub use feed::{Attached, Feed, Next};
 pub use reader::PageRequest;
 pub use ring::Found;
 pub use selection::{Selection, Selector};

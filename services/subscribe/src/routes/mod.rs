@@ -14,7 +14,6 @@ pub use stream::HeldStreams;
 
 use crate::error::RequestError;
 use crate::hub::Hub;
-use crate::openapi;
 use crate::registry::Registry;
 use crate::store::Database;
 use crate::watchers::TokenUse;
@@ -122,9 +121,7 @@ impl Route {
 
 /// Adds the routes. All of them accept only GET.
 pub fn routes(config: &mut web::ServiceConfig) {
-    config
-        .service(only_get("/healthz", web::get().to(hooks_core::admin::healthz)))
-        .service(only_get("/openapi.json", web::get().to(openapi::document)));
+    config.service(only_get("/healthz", web::get().to(hooks_core::admin::healthz)));
     for route in table() {
         config.service(only_get(route.path, route.handler));
     }
@@ -135,7 +132,7 @@ pub async fn not_found() -> Result<HttpResponse, RequestError> {
     Err(RequestError::NotFound)
 }
 
-fn only_get(path: &str, route: actix_web::Route) -> actix_web::Resource {
+pub fn only_get(path: &str, route: actix_web::Route) -> actix_web::Resource {
     web::resource(path).route(route).default_service(web::to(method_not_allowed))
 }
 

@@ -2,12 +2,10 @@
 //! to neither variables nor files: the body of an `ack` could otherwise publish ingest's environment.
 
 use super::table::{Errors, Table};
-use super::{Config, Source, check_name, source};
+use super::{Config, Managed, Source, check_name, source};
 use hooks_api::FieldError;
 use serde_json::{Map, Value};
 use std::path::Path;
-use time::OffsetDateTime;
-use uuid::Uuid;
 
 /// The limit of a source's settings as JSON, in bytes. Every service keeps those of all sources in memory.
 const MAX_SETTINGS: usize = 16 * 1024;
@@ -17,18 +15,6 @@ const FILE_KEYS_OF_VERIFIER: [&str; 4] = ["secret", "secrets", "key_api", "verif
 /// Keys that are stored apart from the settings.
 const SEPARATE_KEYS: [&str; 3] = ["verifier", "secret", "verify_token"];
 const USE_THE_FILE: &str = "is not available for a managed source: use hooks.yaml";
-
-/// What only a managed source has. Services that cannot read its secrets know this too.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Managed {
-    /// Changes with the settings and the secrets. Nil if the source is not stored yet.
-    pub version: Uuid,
-    /// How many secrets are valid, without one from a handshake.
-    pub secrets: usize,
-    /// When the last of the replaced secrets expires.
-    pub previous_secret_until: Option<OffsetDateTime>,
-    pub has_verify_token: bool,
-}
 
 impl Config {
     /// Reads a managed source, with the top-level defaults of this file. `settings` has the keys of a source in the

@@ -20,12 +20,11 @@ mod reference;
 mod tests;
 
 pub use hooks_api::duration::parse as parse_duration;
-pub use managed::Managed;
 pub use outbox::Outbox;
 pub use push::PushSettings;
 pub use recover::{Provider, Recover};
 pub use settings::{IngestSettings, InspectorSettings, SubscribeSettings};
-pub use source::{DedupeWindow, Retention, Source, check_name};
+pub use source::{DedupeWindow, Managed, Retention, Source, check_name};
 pub use values::{Env, size as parse_size};
 
 use crate::Secret;
@@ -137,7 +136,7 @@ pub struct Config {
     pub maintenance_url: Option<Secret>,
     /// The first 16 hex digits of the file's SHA-256. `hooksctl doctor` compares it between services.
     pub hash: String,
-    /// Settings that are valid but probably a mistake.
+    /// Settings of sources that are valid but probably a mistake.
     pub warnings: Vec<String>,
     pub(crate) service: Service,
     source_defaults: source::Defaults,

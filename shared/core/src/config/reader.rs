@@ -1,12 +1,12 @@
 //! Reads the top-level keys of the configuration file.
 
 use super::table::{Errors, Table};
+use super::values::absolute_url;
 use super::{
     Config, DedupeWindow, Env, IngestSettings, InspectorSettings, Listen, PushSettings, Retention, Service,
     Source, SubscribeSettings, outbox, source,
 };
 use crate::Secret;
-use hooks_api::FieldError;
 use ipnet::IpNet;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -168,13 +168,4 @@ fn networks(table: &Table<'_>, key: &'static str) -> Vec<IpNet> {
         }
     }
     out
-}
-
-pub(super) fn absolute_url(text: &str) -> Result<String, FieldError> {
-    let bad = || format!("`{text}` is not an absolute URL: use one such as https://hooks.example.com");
-    let url = url::Url::parse(text).map_err(|_| bad())?;
-    if !matches!(url.scheme(), "http" | "https") || url.host_str().is_none() {
-        return Err(bad().into());
-    }
-    Ok(text.trim_end_matches('/').to_owned())
 }

@@ -120,7 +120,7 @@ fn name(text: &str, parts: usize) -> Result<String, FieldError> {
 
 /// Requests contain the credential, so they must be encrypted unless they stay on this machine.
 fn api_address(text: &str) -> Result<String, FieldError> {
-    let address = super::reader::absolute_url(text)?;
+    let address = super::values::absolute_url(text)?;
     let local = url::Url::parse(&address).is_ok_and(|url| crate::remote::is_loopback(&url));
     if address.starts_with("https:") || local {
         return Ok(address);

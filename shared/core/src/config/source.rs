@@ -2,11 +2,13 @@
 
 use super::recover::{Provider, Recover};
 use super::table::Table;
-use crate::{ExposeSecret as _, Secret};
+use crate::Secret;
 use hooks_api::FieldError;
-use serde_json::{Value, json};
+use serde_json::Value;
 use std::path::Path;
 use std::time::Duration;
+use time::OffsetDateTime;
+use uuid::Uuid;
 
 /// How long events are stored.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -63,12 +65,24 @@ impl DedupeWindow {
     }
 }
 
+/// What only a managed source has. Services that cannot read its secrets know this too.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Managed {
+    /// Changes with the settings and the secrets. Nil if the source is not stored yet.
+    pub version: Uuid,
+    /// How many secrets are valid, without one from a handshake.
+    pub secrets: usize,
+    /// When the last of the replaced secrets expires.
+    pub previous_secret_until: Option<OffsetDateTime>,
+    pub has_verify_token: bool,
+}
+
 /// The settings of a source. `hooks_verify` interprets and checks the verifier.
 #[derive(Debug, Clone)]
 pub struct Source {
     pub name: String,
     /// None for a source of the file.
-    pub managed: Option<super::Managed>,
+    pub managed: Option<Managed>,
     /// The name of a preset, a mapping, or a list of mappings.
     pub verifier: Value,
     /// Empty for services that do not verify signatures.
@@ -116,23 +130,23 @@ impl Source {
         self.verifier == "publish" || self.verifier["type"] == "publish"
     }
 
-    /// Returns the settings of the verifier as JSON for `hooks_verify::Settings::read`: the source's own and the
-    /// top-level ones. Ingest and `hooksctl sources check` both use this function, so they always agree.
-    pub fn verification(&self, config: &super::Config) -> Secret {
-        let secrets: Vec<&str> = self.secrets.iter().map(Secret::expose_secret).collect();
-        let settings = json!({
-            "verifier": self.verifier,
-            "secrets": secrets,
-            "skew_window": self.skew_window.map(|window| window.as_secs_f64()),
-            "default_skew": self.default_skew.map(|window| window.as_secs_f64()),
-            "public_url": self.public_url,
-            "base_url": config.public_url,
-            "verify_token": self.verify_token.as_ref().map(Secret::expose_secret),
-            "allowed_origins": self.allowed_origins,
-            "ack": self.ack,
-            "reject": self.reject,
-        });
-        settings.to_string().into()
+    /// The settings of the verifier: the source's own and the top-level ones. Ingest and `hooksctl sources check` both
+    /// use this function, so they always agree.
+    pub fn verification(&self, config: &super::Config) -> hooks_verify::Settings {
+        hooks_verify::Settings {
+            verifier: self.verifier.clone(),
+            secrets: self.secrets.clone(),
+            skew_window: self.skew_window,
+            default_skew: self.default_skew,
+            public_url: self.public_url.clone(),
+            base_url: config.public_url.clone(),
+            verify_token: self.verify_token.clone(),
+            allowed_origins: self.allowed_origins.clone(),
+            // As in YAML, null means not set.
+            ack: self.ack.clone().filter(|ack| !ack.is_null()),
+            reject: self.reject.clone().filter(|reject| !reject.is_null()),
+            ..hooks_verify::Settings::default()
+        }
     }
 }
 
@@ -194,7 +208,7 @@ impl Read<'_> {
             body_size_limit: table.size("body_size_limit"),
             default_body_limit: self.defaults.body_size_limit,
             methods: methods(&table),
-            public_url: table.parsed("public_url", super::reader::absolute_url),
+            public_url: table.parsed("public_url", super::values::absolute_url),
             verify_token,
             allowed_origins: table.texts("allowed_origins").unwrap_or_default(),
             paused: table.flag("paused").unwrap_or(false),

@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::ExposeSecret as _;
-use hooks_verify::{Settings, Verifier};
+use hooks_verify::Verifier;
 use std::time::Duration;
 
 const GOOD: &str = "\
@@ -122,11 +122,11 @@ fn ingest_and_subscribe_use_the_same_maximum_age() {
         );
         let config = read(&text, Service::Ingest).expect("good");
         let source = &config.sources["a"];
-        let compiled = Verifier::compile(&Settings::read(&source.verification(&config))).expect("compiles");
+        let compiled = Verifier::compile(&source.verification(&config)).expect("compiles");
         assert_eq!(compiled.verifier.summary()[0].max_age, seconds, "enforced: {text}");
         let config = read(&text, Service::Subscribe).expect("good");
-        let filtered_by = hooks_verify::max_age(&Settings::read(&config.sources["a"].verification(&config)))
-            .expect("a verifier");
+        let filtered_by =
+            hooks_verify::max_age(&config.sources["a"].verification(&config)).expect("a verifier");
         assert_eq!(filtered_by.map(|age| age.as_secs() as i64), seconds, "filtered by: {text}");
     }
 }
@@ -187,10 +187,7 @@ fn top_level_skew_window_that_a_scheme_overrides_causes_a_warning() {
     let warnings = |text: &str| {
         let config = read(text, Service::Hooksctl).expect("good");
         let source = &config.sources["a"];
-        Verifier::compile(&Settings::read(&source.verification(&config)))
-            .expect("compiles")
-            .warnings
-            .join("\n")
+        Verifier::compile(&source.verification(&config)).expect("compiles").warnings.join("\n")
     };
     let stripe = "sources:\n  a: {verifier: stripe, secret: a-secret-of-some-length";
     let said = warnings(&format!("skew_window: 10m\n{stripe}}}\n"));

@@ -64,6 +64,15 @@ fn reference(inner: &str, env: Env<'_>) -> Result<String, FieldError> {
     }
 }
 
+pub(super) fn absolute_url(text: &str) -> Result<String, FieldError> {
+    let bad = || format!("`{text}` is not an absolute URL: use one such as https://hooks.example.com");
+    let url = url::Url::parse(text).map_err(|_| bad())?;
+    if !matches!(url.scheme(), "http" | "https") || url.host_str().is_none() {
+        return Err(bad().into());
+    }
+    Ok(text.trim_end_matches('/').to_owned())
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -1,6 +1,6 @@
 //! Classifies database errors by what the caller can do about them.
 
-use super::describe;
+use crate::logging::printable;
 use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
@@ -175,4 +175,26 @@ fn is_io(error: &Error) -> bool {
         source = inner.source();
     }
     false
+}
+
+/// Describes a database error in one line: the message of the server with its SQLSTATE, or the cause on the client.
+pub fn describe(error: &tokio_postgres::Error) -> String {
+    use std::error::Error as _;
+    match error.as_db_error() {
+        // The owner of an application's database can raise any message.
+        Some(server) => format!("{} (SQLSTATE {})", printable(server.message(), 1000), server.code().code()),
+        None if error.is_closed() => "the server closed the connection, or stopped responding".to_owned(),
+        None => match error.source() {
+            Some(source) if source.to_string().contains("CaUsedAsEndEntity") => format!(
+                "{error}: the server's certificate is self-signed; use one that an authority has signed, or sslmode=require"
+            ),
+            Some(source) if source.to_string().contains("peer certificate") => {
+                format!(
+                    "{error}: {source}; check the host name, and that sslrootcert names the server's authority"
+                )
+            }
+            Some(source) => format!("{error}: {source}"),
+            None => error.to_string(),
+        },
+    }
 }

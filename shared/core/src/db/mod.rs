@@ -9,6 +9,7 @@ mod notify;
 mod options;
 mod parameters;
 mod pool;
+mod probes;
 mod schema;
 mod silence;
 mod sql;
@@ -20,7 +21,7 @@ mod watch;
 
 pub use connect::{connect, connect_and_listen};
 pub use connection::Connection;
-pub use failure::{ConnectError, Failure, HostError, StoreError, failure_kind};
+pub use failure::{ConnectError, Failure, HostError, StoreError, describe, failure_kind};
 pub use listen::{Hint, ListenState, listen};
 pub use notify::{notify, notify_once};
 pub use options::ConnectionOptions;
@@ -32,7 +33,7 @@ pub use standby::Standby;
 pub use transaction::{ReconnectingConnection, Transaction, transaction};
 pub use url::Target;
 pub(crate) use watch::watch_database;
-pub use watch::{DATABASE, SCHEMA, describe};
+pub use watch::{DATABASE, SCHEMA};
 
 /// The NOTIFY channel of the relay.
 pub const CHANNEL: &str = "hooks";

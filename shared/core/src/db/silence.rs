@@ -5,6 +5,7 @@
 //! report a commit that no standby has.
 
 use super::hosts::Server;
+use super::probes::Probed;
 use super::{ConnectionOptions, Target};
 use bb8::ManageConnection as _;
 use bb8_postgres::PostgresConnectionManager;
@@ -30,24 +31,6 @@ const BELIEVE_FOR: Duration = Duration::from_secs(6);
 /// Every role sees what its own sessions wait for. A commit that has waited a second is not just passing through.
 const WAITS_FOR_STANDBY: &str = "select from pg_catalog.pg_stat_activity
     where wait_event = 'SyncRep' and query_start < pg_catalog.now() - interval '1 second' limit 1";
-
-/// What a new connection finds out about a server.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Probed {
-    Silent,
-    /// Commits wait for a synchronous standby. Closing the connection would not end its session, so each retry would leave
-    /// one more behind, until the server has no connections left.
-    WaitsForStandby,
-    /// It responds, perhaps with an error.
-    Responds,
-}
-
-/// The newest probe of a target. One runs at a time, so probes need at most one connection.
-#[derive(Debug, Default)]
-pub(super) struct Probes {
-    turn: tokio::sync::Mutex<()>,
-    newest: Mutex<Option<(Server, Probed, Instant)>>,
-}
 
 impl Target {
     /// Whether commits on the server are waiting for a synchronous standby, as far as this process has noticed.

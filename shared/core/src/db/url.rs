@@ -2,7 +2,7 @@
 
 use super::hosts::{Hosts, Server};
 use super::parameters::{self, Parameters};
-use super::silence::Probes;
+use super::probes::Probes;
 use super::tls::{self, Trust};
 use crate::config::{Config, Listen};
 use crate::{ExposeSecret as _, Secret};

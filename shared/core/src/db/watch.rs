@@ -3,7 +3,6 @@
 use super::schema::{SchemaState, check_schema};
 use super::{Pool, StoreError};
 use crate::admin::Readiness;
-use crate::logging::printable;
 use std::time::Duration;
 use tokio_util::sync::CancellationToken;
 
@@ -36,26 +35,4 @@ pub fn watch_database(
 
 async fn check(pool: &Pool) -> Result<SchemaState, StoreError> {
     Ok(check_schema(&*pool.writable().await?).await?)
-}
-
-/// Describes a database error in one line: the message of the server with its SQLSTATE, or the cause on the client.
-pub fn describe(error: &tokio_postgres::Error) -> String {
-    use std::error::Error as _;
-    match error.as_db_error() {
-        // The owner of an application's database can raise any message.
-        Some(server) => format!("{} (SQLSTATE {})", printable(server.message(), 1000), server.code().code()),
-        None if error.is_closed() => "the server closed the connection, or stopped responding".to_owned(),
-        None => match error.source() {
-            Some(source) if source.to_string().contains("CaUsedAsEndEntity") => format!(
-                "{error}: the server's certificate is self-signed; use one that an authority has signed, or sslmode=require"
-            ),
-            Some(source) if source.to_string().contains("peer certificate") => {
-                format!(
-                    "{error}: {source}; check the host name, and that sslrootcert names the server's authority"
-                )
-            }
-            Some(source) => format!("{error}: {source}"),
-            None => error.to_string(),
-        },
-    }
 }

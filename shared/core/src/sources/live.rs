@@ -104,9 +104,23 @@ impl LiveSources {
     }
 }
 
+impl Snapshot {
+    /// Reads the managed sources once. `keys` is used as in [`LiveSources::new`].
+    ///
+    /// # Errors
+    /// If the database cannot be read. An invalid row is an [`Entry::Invalid`], not an error.
+    pub async fn load(
+        config: &Config,
+        connection: &Connection,
+        keys: Option<Keyring>,
+    ) -> Result<Arc<Self>, StoreError> {
+        Loader::new(config, keys).load(connection).await
+    }
+}
+
 /// Reads managed sources and publishes snapshots.
 #[derive(Debug)]
-pub(super) struct Loader {
+struct Loader {
     reads_secrets: bool,
     /// Held during a load, so that an older result never replaces a newer one.
     loading: tokio::sync::Mutex<()>,

@@ -1,9 +1,6 @@
 //! All sources at one moment.
 
-use super::live::Loader;
 use crate::config::{Config, Source};
-use crate::db::{Connection, StoreError};
-use crate::sealed::Keyring;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use uuid::Uuid;
@@ -47,18 +44,6 @@ impl Snapshot {
         let entry = |source: &Source| (source.name.clone(), Entry::Defined(Arc::new(source.clone())));
         let entries = config.file_sources().values().map(entry).collect();
         Self { config: Arc::new(config.clone()), revision: None, entries, shadowed: Vec::new() }
-    }
-
-    /// Reads the managed sources once. `keys` is used as in [`super::LiveSources::new`].
-    ///
-    /// # Errors
-    /// If the database cannot be read. An invalid row is an [`Entry::Invalid`], not an error.
-    pub async fn load(
-        config: &Config,
-        connection: &Connection,
-        keys: Option<Keyring>,
-    ) -> Result<Arc<Self>, StoreError> {
-        Loader::new(config, keys).load(connection).await
     }
 
     /// Adds managed sources to a snapshot of the file. The file wins if both define a name.

@@ -1,7 +1,6 @@
 //! A source's settings for verification.
 
-use crate::KeyStore;
-use crate::{ExposeSecret, Secret};
+use crate::{KeyStore, Secret};
 use ipnet::IpNet;
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer};
@@ -58,11 +57,6 @@ fn seconds<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Duration
 }
 
 impl Settings {
-    /// Reads settings from JSON, which contains secrets. Invalid JSON yields settings that do not compile.
-    pub fn read(json: &Secret) -> Self {
-        serde_json::from_str(json.expose_secret()).unwrap_or_default()
-    }
-
     /// All secrets in the settings: the source's, the `verify_token`, and those inside the verifier's tables.
     pub fn all_secrets(&self) -> Vec<Secret> {
         fn collect(value: &Value, found: &mut Vec<Secret>) {

@@ -1,12 +1,12 @@
 //! What every type of scheme implements, and what it is compiled from.
 
+use super::renewable::{NotRenewable, Renewed};
 use super::timestamp::{Limits, Unit};
 use crate::config::fields::Fields;
 use crate::config::settings::Settings;
 use crate::keys::spec::KeySpec;
 use crate::keys::store::KeyRequest;
 use crate::message::{Message, Signed};
-use crate::renewal::{NotRenewable, Renewed};
 use crate::request::View;
 use crate::request::address::Address;
 use crate::request::selector::Selector;

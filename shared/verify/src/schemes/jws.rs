@@ -1,6 +1,7 @@
 //! Type `jws`: a header with a compact JSON Web Signature (RFC 7515) that contains a digest of the body.
 
 use super::check::{Check, Context, Coverage, SignsUrl, TimeFrom};
+use super::renewable::NotRenewable;
 use super::timestamp::Unit;
 use crate::keys::encoding::Encoding;
 use crate::keys::jwk::Jwk;
@@ -8,7 +9,6 @@ use crate::keys::mac::{Hash, MacKey};
 use crate::keys::spec::{KeyEncoding, KeySpec};
 use crate::keys::store::{KeyRequest, KeyStore, PlaidAccount};
 use crate::message::{Message, Signed, first};
-use crate::renewal::NotRenewable;
 use crate::request::View;
 use crate::request::selector::{self, Selector};
 use crate::verdict::{Reason, Rejection};

@@ -3,6 +3,7 @@
 mod basic;
 pub(crate) mod check;
 mod jws;
+pub(crate) mod renewable;
 mod signature;
 mod signature_header;
 pub(crate) mod special;
@@ -15,7 +16,6 @@ use crate::config::fields::Fields;
 use crate::config::settings::Settings;
 use crate::handshake::{self, Challenge};
 use crate::message::{Message, Signed};
-use crate::renewal::{NotRenewable, Renewable};
 use crate::request::address::Address;
 use crate::request::selector::{self, Selector};
 use crate::request::{View, media_type};
@@ -23,6 +23,7 @@ use crate::verdict::{
     Dedupe, DuplicatePolicy, Reason, Rejection, Summary, Verdict, Verified, id_text, types_text,
 };
 use check::{Check, Context, SignsUrl, TimeFrom, TimeRule};
+use renewable::{NotRenewable, Renewable};
 use timestamp::{Limits, Unit};
 
 use crate::{Secret, SignError};

@@ -1,6 +1,7 @@
 //! The types that sign a text built from the request: `hmac`, `hash`, `ed25519` and `ecdsa_p256_sha256`.
 
 use super::check::{Check, Context, Coverage, SignsUrl, TimeFrom};
+use super::renewable::{self, NotRenewable, Renewed};
 use super::signature_header::{Format, Offered};
 use super::template::{Fill, Piece, Template};
 use super::timestamp::Unit;
@@ -10,7 +11,6 @@ use crate::keys::algorithm::{Algorithm, equal};
 use crate::keys::encoding::Encoding;
 use crate::keys::mac::Sink;
 use crate::message::{Message, Signed};
-use crate::renewal::{self, NotRenewable, Renewed};
 use crate::request::address::{self, Address};
 use crate::request::selector::{self, Selector};
 use crate::request::{Request, View};
@@ -349,7 +349,7 @@ impl Check for SignatureCheck {
         let SignatureInput { candidates, fill, .. } = self.read(view).ok()?;
         let (time, mut headers) = (self.unit.write(now), view.request.headers.to_vec());
         for name in self.time_selectors().iter().filter_map(Selector::header) {
-            renewal::replace(&mut headers, name, &time);
+            renewable::replace(&mut headers, name, &time);
         }
         let old = self.all_signatures(&fill)?;
         let changed = View::new(Request { headers: &headers, ..view.request });
@@ -370,7 +370,7 @@ impl Check for SignatureCheck {
             let mut offered = Offered::default();
             view.header_lines(name).for_each(|line| drop(self.format.read(line, &mut offered)));
             let own = successors(&offered.candidates);
-            renewal::replace(
+            renewable::replace(
                 &mut headers,
                 name,
                 &self.format.write(&time, own.as_ref().unwrap_or(&for_request)),

@@ -8,7 +8,7 @@ use super::{Args, clock, services, sources};
 use crate::database::migrations::OLDEST_SERVER;
 use crate::database::sources::summaries;
 use crate::database::{failed, store, target, url};
-use crate::dev::discovery::DevFolder;
+use crate::discovery::DevFolder;
 use crate::output::{latency, rfc3339};
 use anyhow::Result;
 use hooks_core::Config;

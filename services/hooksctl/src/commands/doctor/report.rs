@@ -1,7 +1,7 @@
 //! Prints findings: as a summary with one line per section, or one by one with `--verbose` or `--json`.
 
 use super::finding::{Finding, State};
-use crate::dev::discovery::DevFolder;
+use crate::discovery::DevFolder;
 use crate::error::{CommandError, Exit};
 use crate::output::{Colour, Mark, Paint, is_unicode, labelled, line, note};
 use anyhow::Result;
@@ -101,7 +101,7 @@ impl Report {
                 line(&format!(
                     "{:INDENT$}  {}",
                     "",
-                    self.paint.paint(Colour::Strong, &crate::dev::compose::advice(command))
+                    self.paint.paint(Colour::Strong, &crate::compose::advice(command))
                 ))?;
             }
         }

@@ -6,7 +6,7 @@ use super::finding::Finding;
 use super::report::Report;
 use crate::client::{Endpoint, ServiceKind, cause};
 use crate::database::{failed, store};
-use crate::dev::discovery::DevFolder;
+use crate::discovery::DevFolder;
 use crate::output::latency;
 use anyhow::Result;
 use hooks_api::overview::StoreProblem;

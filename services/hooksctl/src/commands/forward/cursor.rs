@@ -1,7 +1,7 @@
 //! The file in which `forward` stores its cursor: the last event that it finished.
 
 use crate::client::Endpoint;
-use crate::dev::discovery::DevFolder;
+use crate::discovery::DevFolder;
 use anyhow::{Context, Result};
 use hooks_api::FieldError;
 use sha2::{Digest, Sha256};
@@ -22,7 +22,9 @@ impl CursorFile {
     /// address, but another database.
     pub fn new(endpoint: &Endpoint, source: &str, listener: &str) -> Result<Self> {
         let name = format!("{}@{listener}", file_name(source));
-        if let Some(folder) = DevFolder::find().filter(|folder| folder.runs(endpoint)) {
+        if let Some(folder) =
+            DevFolder::find().filter(|folder| folder.runs(endpoint.service.name(), &endpoint.base))
+        {
             return Ok(Self { path: folder.file(&format!("cursor-{name}")) });
         }
         let host = endpoint.base.host_str().unwrap_or_default();

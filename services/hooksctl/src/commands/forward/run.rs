@@ -2,7 +2,6 @@
 
 use super::cursor::CursorFile;
 use super::erasures::ErasureCheck;
-use crate::args::ranges::Ranges;
 use crate::client::Endpoint;
 use crate::client::stream::{
     Comment, Connected, Item, Message, Missed, Queue, ReaderOptions, SleepAwareInstant, pause,
@@ -10,6 +9,7 @@ use crate::client::stream::{
 use crate::error::{CommandError, Exit, ExitExt as _, is_erased};
 use crate::forwarding::{Attempt, AttemptResult, Forwarder, Next, Report, Rule};
 use crate::output::{Mark, counted, printable};
+use crate::ranges::Ranges;
 use anyhow::Result;
 use bytes::Bytes;
 use hooks_api::push::settings::Start;

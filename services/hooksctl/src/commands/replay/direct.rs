@@ -2,13 +2,13 @@
 
 use super::{Args, Which};
 use crate::args::Global;
-use crate::args::ranges::Ranges;
 use crate::client::Endpoint;
 use crate::client::stream::Message;
 use crate::error::{CommandError, Exit, ExitExt as _};
 use crate::forwarding::{Forwarder, Next, Report, Rule};
 use crate::interrupt::unless_interrupted;
 use crate::output::Screen;
+use crate::ranges::Ranges;
 use anyhow::Result;
 use futures_util::StreamExt as _;
 use hooks_api::subscribe::EventQuery;

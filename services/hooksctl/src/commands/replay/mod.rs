@@ -4,11 +4,11 @@ mod direct;
 mod matching;
 mod relayed;
 
-use crate::args::ranges::Ranges;
 use crate::args::timestamp::{ago, parse_last};
 use crate::args::{Global, SendOptions, Where};
 use crate::error::CommandError;
 use crate::output::printable;
+use crate::ranges::Ranges;
 use anyhow::Result;
 use hooks_api::subscribe::{EventQuery, Order};
 use hooks_filter::Filter;

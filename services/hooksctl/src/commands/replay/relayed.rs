@@ -2,12 +2,12 @@
 
 use super::{Args, Which, matching};
 use crate::args::Global;
-use crate::args::ranges::Ranges;
 use crate::client::Inspector;
 use crate::error::{CommandError, Exit, ExitExt as _, is_erased};
 use crate::interrupt::unless_interrupted;
 use crate::output::delivery::is_held;
 use crate::output::{Screen, done, line, note, printable, quoted, stdout_is_terminal, step, with_commands};
+use crate::ranges::Ranges;
 use anyhow::Result;
 use hooks_api::events::{EventQuery, PushTargets, ReplayResult, ReplayTargets};
 use hooks_filter::Filter;

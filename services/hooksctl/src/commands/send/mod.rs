@@ -6,7 +6,7 @@ use crate::args::{Global, read_data, value};
 use crate::client::definition::{self, Definition, Origin};
 use crate::client::target::{Client, Target, TargetResponse, Trust};
 use crate::client::{Endpoint, no_response, signing};
-use crate::dev::discovery::DevFolder;
+use crate::discovery::DevFolder;
 use crate::error::CommandError;
 use crate::output::fields::json_line;
 use crate::output::{Colour, Mark, Paint, cut_line, is_unicode, line, note, printable, size, with_commands};
@@ -180,7 +180,7 @@ fn report(
 
 /// The page of an event, if it is known which inspector belongs to this relay.
 fn page(global: &Global, ingest: &Endpoint, source: &str, sequence: i64) -> Option<url::Url> {
-    let is_dev = DevFolder::find().is_some_and(|folder| folder.runs(ingest));
+    let is_dev = DevFolder::find().is_some_and(|folder| folder.runs(ingest.service.name(), &ingest.base));
     let inspector = (is_dev || global.inspector.is_some()).then(|| global.inspector().ok()).flatten()?;
     Some(inspector.for_browser().url(&["events", source, &sequence.to_string()]))
 }

@@ -4,7 +4,7 @@ use crate::args::Global;
 use crate::client::definition::{Definition, Origin};
 use crate::client::signing;
 use crate::database::sources::{default_config, needs_secret, verification, with_secrets};
-use crate::dev::discovery::ingest_url;
+use crate::discovery::ingest_url;
 use crate::error::CommandError;
 use crate::output::{Colour, Paint, counted, labelled, line, note, printable};
 use anyhow::Result;
@@ -292,7 +292,7 @@ struct Facts {
 
 impl Facts {
     fn new(config: &Config, source: &Source, verifier: &Verifier) -> Result<Self> {
-        let settings = Settings::read(&source.verification(config));
+        let settings = source.verification(config);
         let skew = max_age(&settings).map_err(|error| CommandError::usage(error.to_string()))?;
         let mut masked = credentials(&source.verifier);
         masked.sort();

@@ -2,7 +2,7 @@
 
 use crate::args::Global;
 use crate::client::definition::{is_published, verifier};
-use crate::dev::discovery::ingest_url;
+use crate::discovery::ingest_url;
 use crate::output::fields::json_line;
 use crate::output::{done, line, note, printable, step};
 use anyhow::Result;

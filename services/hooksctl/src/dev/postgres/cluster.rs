@@ -8,9 +8,9 @@ use super::home::Home;
 use super::postmaster::Postmaster;
 use super::{account, binaries};
 use crate::dev::console::Console;
-use crate::dev::process::{is_alive, program_name, signal};
 use crate::dev::secrets::{Passwords, SUPERUSER};
 use crate::error::CommandError;
+use crate::process::{is_alive, program_name, signal};
 use anyhow::{Context, Result, bail};
 use hooks_core::ExposeSecret as _;
 use hooks_core::Secret;
@@ -197,7 +197,8 @@ impl Cluster {
             if self.wait_until_ready().await? {
                 return Ok(());
             }
-            if !self.home.log_text().contains("could not bind") {
+            // Another attempt helps only if another program has taken the port.
+            if TcpListener::bind((Ipv4Addr::LOCALHOST, self.port)).is_ok() {
                 break;
             }
             self.port = free_port();

@@ -1,6 +1,6 @@
 //! Reads `postmaster.pid`, in which a running server describes itself.
 
-use crate::dev::process::is_alive;
+use crate::process::is_alive;
 use std::path::{Path, PathBuf};
 
 /// The parts of `postmaster.pid` that `dev` needs.

@@ -8,7 +8,7 @@ use crate::event_log::schemes::MASK;
 use crate::event_log::store::erased::{self, ErasedEvent};
 use crate::event_log::store::events::{EventRow, ListPosition};
 use crate::http::error::Error;
-use crate::http::{Json, Query, RequestContext, Response, paging};
+use crate::http::{Json, Query, RequestContext, Response, paging, period_start};
 use crate::{event_log, push, sources};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -51,7 +51,7 @@ pub fn event_filter(context: &RequestContext, query: EventQuery) -> Result<Event
     Ok(EventFilter {
         source: query.source,
         without_system: false,
-        from: paging::period_start(query.last.as_deref(), query.from.map(Into::into))?,
+        from: period_start(query.last.as_deref(), query.from.map(Into::into))?,
         until: query.until.map(Into::into),
         search: words.fold(search, |search, word| search.and(&word)),
         schemes: context.state.schemes.clone(),

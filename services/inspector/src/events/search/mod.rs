@@ -8,8 +8,9 @@ pub mod postings;
 mod query;
 mod terms;
 
+pub use postings::Term;
 pub use query::{Search, search_for};
-pub use terms::{PARTIAL, Term, event_terms};
+pub use terms::{PARTIAL, event_terms};
 
 use hooks_filter::{Document, Event};
 use hooks_verify::Locations;

@@ -5,7 +5,8 @@
 //! terms cost four. A few events are stored as one piece. The entries of more events are divided into slices by the
 //! first bits of the term: a search reads only the slice that its term is in.
 
-use super::Term;
+/// A hash of a value, of a name, or of a name with its value.
+pub type Term = u32;
 
 /// Events per block. The sequences of a block have the same quotient by this number.
 pub const BLOCK: i64 = 1 << PLACE_BITS;

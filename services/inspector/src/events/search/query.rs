@@ -1,6 +1,7 @@
 //! A search (`shared/filter`), and the terms with which the index finds its events.
 
-use super::terms::{Term, bare_term, header_term, value_term, word_term};
+use super::postings::Term;
+use super::terms::{bare_term, header_term, value_term, word_term};
 use super::with_masked;
 use hooks_api::FieldError;
 use hooks_filter::{

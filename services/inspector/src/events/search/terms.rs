@@ -1,15 +1,12 @@
 //! Terms of the index: hashes of values, of names, and of names with their values.
 
-use super::postings::FIRST_HASH;
+use super::postings::{FIRST_HASH, Term};
 use super::{MAX_DEPTH, MAX_INDEXED_BODY, with_masked};
 use hooks_filter::{Event, split_types};
 use hooks_verify::Locations;
 use siphasher::sip::SipHasher13;
 use std::borrow::Cow;
 use std::hash::Hasher;
-
-/// A hash of a value, of a name, or of a name with its value.
-pub type Term = u32;
 
 /// Marks an event whose body is not indexed completely.
 pub const PARTIAL: Term = 0;

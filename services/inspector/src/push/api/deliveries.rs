@@ -2,10 +2,10 @@
 
 use super::subscriptions::old_signature;
 use crate::event_log::schemes::MASK;
-use crate::http::RequestContext;
 use crate::http::caller::VisibleSources;
 use crate::http::error::Error;
 use crate::http::{Json, NoContent, Query, paging};
+use crate::http::{RequestContext, period_start};
 use crate::push::deliveries::{self, Filter};
 use crate::push::store;
 use crate::push::store::deliveries::DeliveryFilter;
@@ -46,7 +46,7 @@ pub async fn page(context: &RequestContext, query: DeliveryQuery) -> Result<Page
         subscription: subscription.as_ref().map(|(id, source)| (id, source.as_str())),
         sources: sources.as_deref(),
         state: query.state,
-        from: paging::period_start(query.last.as_deref(), query.from.map(Into::into))?,
+        from: period_start(query.last.as_deref(), query.from.map(Into::into))?,
         until: query.until.map(Into::into),
         before_sequence: before.0,
         before_id: before.1.as_ref(),
@@ -186,7 +186,7 @@ pub async fn bulk_cancel(
     Json(input): Json<BulkCancel>,
 ) -> Result<Json<BulkCancelResult>, Error> {
     if input.subscription.is_empty() {
-        return Err(Error::invalid("subscription is required"));
+        return Err(Error::invalid("subscription: is required"));
     }
     let (from, until) = (input.from.map(|at| at.0), input.until.map(|at| at.0));
     let db = context.connection().await?;

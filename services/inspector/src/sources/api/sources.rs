@@ -16,7 +16,7 @@ use hooks_core::ExposeSecret as _;
 use hooks_core::captured;
 use hooks_core::db::Connection;
 use hooks_core::sources::Entry;
-use hooks_verify::{Settings, public_address};
+use hooks_verify::public_address;
 use std::collections::{BTreeSet, HashMap};
 use time::{Duration, OffsetDateTime};
 
@@ -24,7 +24,7 @@ use time::{Duration, OffsetDateTime};
 pub fn ingest_url(context: &RequestContext, name: &str) -> Option<String> {
     let config = &context.state.config;
     let source = context.state.source(name)?;
-    let public = public_address(&Settings::read(&source.verification(config)), &source.path());
+    let public = public_address(&source.verification(config), &source.path());
     public.or_else(|| {
         let dev = context.state.dev.as_ref()?;
         match &dev.try_url {

@@ -174,7 +174,7 @@ impl Draft {
             // The inspector cannot read the stored token, and any text compiles.
             verify_token: self.has_verify_token.then(|| Secret::from("placeholder")),
             secret_is_optional: true,
-            ..Settings::read(&self.source.verification(config))
+            ..self.source.verification(config)
         };
         let field = |error: SettingsError| FieldError::new(error.key, error.message);
         let compiled =

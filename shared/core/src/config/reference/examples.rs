@@ -3,7 +3,7 @@
 use crate::config::{self, Config, DEFAULT_BODY_LIMIT, Service, declared, parse_yaml};
 use hooks_api::FieldError;
 use hooks_api::push::settings::NewSubscription;
-use hooks_verify::{Settings, Verifier};
+use hooks_verify::Verifier;
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
 use std::path::{Path, PathBuf};
@@ -113,14 +113,13 @@ pub fn effect(file: &Value) -> Result<String, Vec<FieldError>> {
     let subscriptions = subscriptions(file, &mut config)?;
     let mut verifiers = Vec::new();
     for (name, source) in &config.sources {
-        let compiled =
-            Verifier::compile(&Settings::read(&source.verification(&config))).map_err(|errors| {
-                let within = |key| format!("sources.{name}.{key}");
-                errors
-                    .into_iter()
-                    .map(|error| FieldError::new(within(error.key), error.message))
-                    .collect::<Vec<_>>()
-            })?;
+        let compiled = Verifier::compile(&source.verification(&config)).map_err(|errors| {
+            let within = |key| format!("sources.{name}.{key}");
+            errors
+                .into_iter()
+                .map(|error| FieldError::new(within(error.key), error.message))
+                .collect::<Vec<_>>()
+        })?;
         verifiers.push(compiled.verifier);
     }
     // Remove what is stored as written. The verifiers and subscriptions show its effect.

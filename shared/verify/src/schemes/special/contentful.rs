@@ -6,10 +6,10 @@ use crate::keys::encoding::Encoding;
 use crate::keys::mac::{Hash, MacKey};
 use crate::keys::spec::KeySpec;
 use crate::message::{Message, Signed, first};
-use crate::renewal::{self, NotRenewable, Renewed};
 use crate::request::View;
 use crate::request::address::{self, Address};
 use crate::schemes::check::{Check, Context, Coverage, SignsUrl};
+use crate::schemes::renewable::{self, NotRenewable, Renewed};
 use crate::schemes::timestamp::Unit;
 use crate::verdict::Rejection;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
@@ -162,8 +162,8 @@ impl Check for Contentful {
         let same = alternatives.find(made_it);
         let (path, key) = same.or(first)?;
         let (time, mut headers) = (Unit::Millis.write(now), view.request.headers.to_vec());
-        renewal::replace(&mut headers, TIMESTAMP, &time);
-        renewal::replace(
+        renewable::replace(&mut headers, TIMESTAMP, &time);
+        renewable::replace(
             &mut headers,
             SIGNATURE,
             &Encoding::Hex.encode(&key.digest(&text(path, time.as_bytes())?)),

@@ -1,6 +1,6 @@
 //! Where an export goes, and where it continues in a file that an earlier run has left.
 
-use crate::dev::compose::is_lost_with_container;
+use crate::compose::is_lost_with_container;
 use crate::error::CommandError;
 use crate::output::raw;
 use anyhow::{Context as _, Result};

@@ -1,7 +1,7 @@
 //! Small scripts replace the package managers and PostgreSQL's programs, so these tests need no network.
 
 use super::*;
-use crate::dev::process::TURN;
+use crate::process::TURN;
 use flate2::{Compression, write::GzEncoder};
 use hooks_testkit::until;
 use sha2::{Digest, Sha256};

@@ -1,8 +1,7 @@
 //! The `.hooks` folder of `hooksctl dev`, as the other commands read it.
 
-use super::process::program_name;
-use crate::client::Endpoint;
 use crate::output::note;
+use crate::process::program_name;
 use anyhow::{Context as _, Result, ensure};
 use hooks_core::dev::{Dev, SignInLinks};
 use hooks_core::service::production;
@@ -74,9 +73,9 @@ impl DevFolder {
     }
 
     /// True if `dev` runs this service here at the moment.
-    pub fn runs(&self, endpoint: &Endpoint) -> bool {
-        let url = self.url(endpoint.service.name()).and_then(|url| Url::parse(&url).ok());
-        url.is_some_and(|url| url == endpoint.base)
+    pub fn runs(&self, service: &str, base: &Url) -> bool {
+        let url = self.url(service).and_then(|url| Url::parse(&url).ok());
+        url.is_some_and(|url| url == *base)
     }
 
     /// Creates a link that signs in to this inspector once.

@@ -1,6 +1,5 @@
 //! What differs when hooksctl runs as `docker compose run --rm hooksctl`.
 
-use crate::client::ServiceKind;
 use clap::CommandFactory as _;
 use hooks_core::Secret;
 use hooks_core::dev::{in_compose, is_development};
@@ -17,20 +16,20 @@ fn variable(name: &str) -> Option<String> {
 }
 
 /// Whether this is a service of the same Compose project.
-fn is_own(role: ServiceKind, base: &Url) -> bool {
-    in_compose() && base.host_str() == Some(role.name())
+fn is_own(service: &str, base: &Url) -> bool {
+    in_compose() && base.host_str() == Some(service)
 }
 
 /// The administrator's token for a service of the project. Only in development.
-pub fn token(role: ServiceKind, base: &Url) -> Option<Secret> {
-    let applies = is_own(role, base) && is_development(&variable);
+pub fn token(service: &str, base: &Url) -> Option<Secret> {
+    let applies = is_own(service, base) && is_development(&variable);
     variable("HOOKS_BOOTSTRAP_TOKEN").filter(|token| applies && !token.is_empty()).map(Secret::from)
 }
 
 /// The address of a service of the project for a browser on the host.
-pub fn published(role: ServiceKind, base: &Url) -> Option<Url> {
-    let name = format!("HOOKS_DEV_{}_URL", role.name().to_uppercase());
-    Url::parse(&variable(&name).filter(|_| is_own(role, base))?).ok()
+pub fn published(service: &str, base: &Url) -> Option<Url> {
+    let name = format!("HOOKS_DEV_{}_URL", service.to_uppercase());
+    Url::parse(&variable(&name).filter(|_| is_own(service, base))?).ok()
 }
 
 /// Whether a file would be deleted with the container, because its folder is not on a mounted volume.

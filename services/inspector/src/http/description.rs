@@ -1,0 +1,40 @@
+//! What a route contributes to the API description.
+
+use utoipa::openapi::RefOr;
+use utoipa::openapi::path::Parameter;
+use utoipa::openapi::schema::Schema;
+
+type Named = (String, RefOr<Schema>);
+
+/// A type of the API description: its name, its schema, and the schemas it refers to.
+#[derive(Debug, Clone, Copy)]
+pub struct Described {
+    pub name: fn() -> String,
+    pub schema: fn() -> RefOr<Schema>,
+    pub others: fn(&mut Vec<Named>),
+}
+
+impl Described {
+    pub fn new<T: utoipa::ToSchema>() -> Self {
+        Self { name: || T::name().into_owned(), schema: T::schema, others: T::schemas }
+    }
+}
+
+/// A route's part of the API description. The handler's types fill all but the texts and the media types.
+#[derive(Default, derive_more::Debug)]
+pub struct Description {
+    /// Generated clients name their functions after it.
+    pub operation_id: &'static str,
+    pub summary: &'static str,
+    #[debug(skip)]
+    pub query: Vec<Parameter>,
+    pub body: Option<Described>,
+    pub body_required: bool,
+    /// The required members of the body, if they differ from those of its type.
+    pub required_members: Option<&'static [&'static str]>,
+    /// The statuses of success.
+    pub statuses: &'static [u16],
+    pub response: Option<Described>,
+    /// The media types of a response that has no JSON schema.
+    pub media: &'static [&'static str],
+}

@@ -1,0 +1,226 @@
+//! Checks the imports between the modules of each crate: their direction, and that they form no circle.
+//!
+//! A module is a file. An import is any path to another module, in a `use` or in an expression. Unit tests do not count,
+//! nor does a parent's use of its own children.
+
+use crate::edges::root;
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
+
+/// The top modules of each program. A module may import only from those after it. Every folder must be listed.
+const LAYERS: [(&str, &str); 5] = [
+    (
+        "ingest",
+        "app outbox recover webhook publish response request state span side_tasks lane outage notifier ready \
+         sources tokens store head event metrics error body budget",
+    ),
+    (
+        "subscribe",
+        "app openapi routes merge listener watchers search hub registry frame store rules metrics error cursor",
+    ),
+    ("push-worker", "app maintenance claim record attempt limits store work"),
+    (
+        "inspector",
+        "app routes help overview erasure events push accounts sources audit event_log ui http state",
+    ),
+    (
+        "hooksctl",
+        "commands args forwarding dev client database discovery output compose process ranges interrupt error",
+    ),
+];
+
+/// Imports against that order, as program, module and imported top module. Every request has a caller, which `accounts`
+/// identifies, and errors of pages are rendered as pages. The state holds what the features share between requests.
+const EXCEPTIONS: [(&str, &str, &str); 7] = [
+    ("inspector", "http::caller", "accounts"),
+    ("inspector", "http::openapi", "accounts"),
+    ("inspector", "http::serve", "accounts"),
+    ("inspector", "http::serve", "ui"),
+    ("inspector", "state", "accounts"),
+    ("inspector", "state", "event_log"),
+    ("inspector", "state", "events"),
+];
+
+/// The path of a module, such as `["store", "claims"]`. It is empty for the crate's root.
+type Module = Vec<String>;
+/// The text of each module of a crate.
+type Code = BTreeMap<Module, String>;
+/// Which module imports which.
+type Imports = BTreeSet<(Module, Module)>;
+
+/// Reads the modules below `folder`, without comments and inline tests.
+fn read(folder: &Path, parent: &[String], code: &mut Code) {
+    for entry in std::fs::read_dir(folder).expect("a folder") {
+        let path = entry.expect("an entry").path();
+        let name = path.file_stem().expect("a name").to_string_lossy().into_owned();
+        let mut module = parent.to_vec();
+        match name.as_str() {
+            "mod" | "lib" | "main" => {}
+            _ => module.push(name),
+        }
+        if path.is_dir() {
+            read(&path, &module, code);
+        } else if path.extension().is_some_and(|extension| extension == "rs") {
+            let text = std::fs::read_to_string(&path).expect("a source file");
+            let lines = text.lines().take_while(|line| !line.ends_with("mod tests {"));
+            let lines = lines.filter(|line| !line.trim_start().starts_with("//"));
+            code.entry(module).or_default().extend(lines.flat_map(|line| [line, "\n"]));
+        }
+    }
+}
+
+/// All paths with `::` in `code`. `a::{b, c::d}` gives `a::b` and `a::c::d`.
+fn paths(code: &str) -> Vec<Vec<String>> {
+    let (mut found, mut groups, mut path) = (Vec::new(), Vec::<Vec<String>>::new(), Vec::new());
+    // Each piece is a word, which may be empty, and the character after it.
+    for piece in code.replace("::", "§").split_inclusive(|c: char| !c.is_alphanumeric() && c != '_') {
+        let word = piece.trim_end_matches(|c: char| !c.is_alphanumeric() && c != '_');
+        path.extend((!word.is_empty()).then(|| word.to_owned()));
+        match &piece[word.len()..] {
+            "§" => continue,
+            "{" if word.is_empty() && !path.is_empty() => groups.push(path.clone()),
+            end => {
+                if !path.is_empty() && groups.len() + path.len() > 1 {
+                    found.push([groups.concat(), path.clone()].concat());
+                }
+                if end == "}" {
+                    groups.pop();
+                }
+            }
+        }
+        path.clear();
+    }
+    found
+}
+
+/// The module that defines what `path` names in the module `from`. Follows a `pub use` to its origin.
+fn resolve(code: &Code, from: &[String], path: &[String]) -> Module {
+    let mut module = from.to_vec();
+    for (index, name) in path.iter().enumerate() {
+        let child = [&module[..], std::slice::from_ref(name)].concat();
+        match name.as_str() {
+            "crate" => module.clear(),
+            "super" => drop(module.pop()),
+            "self" => {}
+            _ if code.contains_key(&child) => module = child,
+            _ if index == 0 => break,
+            _ => {
+                let exports = code[&module].split(';').filter(|statement| is_export(statement));
+                let origin = exports.flat_map(paths).find(|path| path.last() == Some(name));
+                return origin.map_or(module.clone(), |origin| resolve(code, &module, &origin));
+            }
+        }
+    }
+    module
+}
+
+fn is_export(statement: &str) -> bool {
+    statement.lines().any(|line| line.starts_with("pub") && line.contains(" use "))
+}
+
+fn imports(code: &Code) -> Imports {
+    let mut imports = Imports::new();
+    for (from, text) in code {
+        for path in paths(text) {
+            let to = resolve(code, from, &path);
+            if !to.starts_with(from) {
+                imports.insert((from.clone(), to));
+            }
+        }
+    }
+    imports
+}
+
+/// The children that `text` declares with `#[cfg(test)]`.
+fn test_modules(parent: &[String], text: &str) -> Vec<Module> {
+    let lines = text.split("#[cfg(test)]\n").skip(1).filter_map(|rest| rest.lines().next());
+    let names = lines.filter_map(|line| line.split_once("mod ")?.1.strip_suffix(';'));
+    names.map(|name| [parent, &[name.to_owned()][..]].concat()).collect()
+}
+
+fn code_of(folder: &Path) -> Code {
+    let mut code = Code::new();
+    read(&folder.join("src"), &[], &mut code);
+    let only_in_tests: Vec<Module> =
+        code.iter().flat_map(|(parent, text)| test_modules(parent, text)).collect();
+    code.retain(|module, _| !only_in_tests.iter().any(|test| module.starts_with(test)));
+    code
+}
+
+/// A circle as `a -> b -> a`, if there is one.
+fn circle(mut imports: Imports) -> Option<String> {
+    // An import of a module that imports nothing is in no circle. Without those, every walk ends in a circle.
+    loop {
+        let importers: BTreeSet<Module> = imports.iter().map(|(from, _)| from.clone()).collect();
+        let before = imports.len();
+        imports.retain(|(_, to)| importers.contains(to));
+        if imports.len() == before {
+            break;
+        }
+    }
+    let (mut walk, mut next) = (Vec::new(), &imports.first()?.0);
+    while !walk.contains(&next) {
+        walk.push(next);
+        next = &imports.iter().find(|(from, _)| from == next)?.1;
+    }
+    let circle = walk.into_iter().skip_while(|module| *module != next).chain([next]);
+    Some(circle.map(|module| module.join("::")).collect::<Vec<_>>().join(" -> "))
+}
+
+/// What breaks the `order` of a program's top modules.
+fn against_order(program: &str, order: &str, code: &Code) -> BTreeSet<String> {
+    let layer =
+        |module: &Module| order.split(' ').position(|name| module.first().is_some_and(|top| top == name));
+    let unlisted = code.keys().filter(|module| module.len() > 1 && layer(module).is_none());
+    let mut found: BTreeSet<_> =
+        unlisted.map(|module| format!("{program}: add {} to LAYERS", module[0])).collect();
+    let missing = order.split(' ').filter(|name| !code.contains_key(&vec![(*name).to_owned()]));
+    found.extend(missing.map(|name| format!("{program}: there is no module {name}")));
+    for (from, to) in imports(code) {
+        let goes_up = layer(&from).zip(layer(&to)).is_some_and(|(from, to)| to < from);
+        if goes_up && !EXCEPTIONS.contains(&(program, &from.join("::"), &to[0])) {
+            found.insert(format!("{program}: {} imports {}", from.join("::"), to.join("::")));
+        }
+    }
+    found
+}
+
+#[test]
+fn imports_follow_the_layers_and_form_no_circle() {
+    let mut found = Vec::new();
+    for (program, order) in LAYERS {
+        found.extend(against_order(program, order, &code_of(&root().join("services").join(program))));
+    }
+    for parent in ["services", "shared"] {
+        for entry in
+            std::fs::read_dir(root().join(parent)).expect("a folder").map(|entry| entry.expect("an entry"))
+        {
+            if entry.path().join("src").is_dir() {
+                let circle = circle(imports(&code_of(&entry.path())));
+                found
+                    .extend(circle.map(|circle| format!("{}: circle {circle}", entry.file_name().display())));
+            }
+        }
+    }
+    assert!(found.is_empty(), "{found:#?}");
+}
+
+/// Applies the checks to a crate that breaks every rule, with every way to write an import.
+#[test]
+fn wrong_imports_are_found() {
+    let files: [(&[&str], &str); 6] = [
+        (&[], "pub use high::Thing;"),
+        (&["high"], "pub use inner::{Other, Thing};"),
+        (&["high", "inner"], "use crate::{\n    low::{self, Item},\n    other,\n};"),
+        (&["low"], "fn new() { super::other::last::run(); }"),
+        (&["other"], "mod last;"),
+        (&["other", "last"], "use crate::Thing;"),
+    ];
+    let module = |path: &[&str]| path.iter().map(ToString::to_string).collect::<Module>();
+    let code: Code = files.into_iter().map(|(path, text)| (module(path), text.to_owned())).collect();
+    assert_eq!(circle(imports(&code)).as_deref(), Some("high::inner -> low -> other::last -> high::inner"));
+    assert_eq!(
+        Vec::from_iter(against_order("app", "low high gone", &code)),
+        ["app: add other to LAYERS", "app: high::inner imports low", "app: there is no module gone"]
+    );
+}
