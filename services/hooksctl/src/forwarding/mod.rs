@@ -2,8 +2,10 @@
 
 mod forwarder;
 mod report;
+mod result;
 mod rule;
 
-pub use forwarder::{Attempt, AttemptResult, CheckedScript, Forwarder, unchanged};
+pub use forwarder::{Attempt, CheckedScript, Forwarder, unchanged};
 pub use report::Report;
+pub use result::AttemptResult;
 pub use rule::{Next, Rule};

@@ -11,6 +11,7 @@ use hooks_api::{FailureReason, Outcome, SubscriptionId};
 use hooks_core::backlog;
 use hooks_core::config::SYSTEM_SOURCE;
 use hooks_core::db::{Connection, Pool, StoreError, notify_once};
+use hooks_core::logging::target;
 use hooks_http1::destination::origin;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -192,7 +193,8 @@ async fn report_failures(
     count: i32,
     details: &Value,
 ) -> Result<bool, StoreError> {
-    log::warn!(subscription = subscription.as_str(), source, count, last:% = details; "deliveries failed");
+    log::warn!(target: target::DELIVERIES_FAILED, subscription = subscription.as_str(), source, count, last:% = details;
+        "deliveries failed");
     if source == SYSTEM_SOURCE {
         return Ok(false);
     }
@@ -218,7 +220,8 @@ async fn report_suppressed(pool: &Pool, config: &LiveConfig) -> Result<(), Store
         .await?;
         let is_new = number.is_some();
         if is_new && kind == SUBSCRIPTION_DISABLED {
-            log::warn!(subscription = subscription.as_str(), reason = reason.unwrap_or_default(); "subscription disabled");
+            log::warn!(target: target::SUBSCRIPTION_DISABLED, subscription = subscription.as_str(),
+                reason = reason.unwrap_or_default(); "subscription disabled");
         }
         appended |= is_new;
     }

@@ -16,8 +16,7 @@ use tokio_postgres::{AsyncMessage, Client, Error, SimpleQueryMessage};
 
 /// How long a dropped connection may take to send what it has, and to say goodbye.
 const LINGER: Duration = Duration::from_secs(1);
-const ACCESS: &str =
-    "select case when pg_catalog.pg_is_in_recovery() then 'standby' else pg_catalog.current_setting('transaction_read_only') end";
+const ACCESS: &str = "select case when pg_catalog.pg_is_in_recovery() then 'standby' else pg_catalog.current_setting('transaction_read_only') end";
 
 /// The payloads of notifications. Unbounded, because the connection must never wait for its reader.
 pub type Notifications = mpsc::UnboundedReceiver<String>;
