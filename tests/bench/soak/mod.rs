@@ -7,9 +7,9 @@ mod listeners;
 mod plan;
 mod plot;
 mod provider;
+mod relay;
 mod retention;
 mod samples;
-mod stage;
 mod subscriptions;
 
 use crate::options::Options;
@@ -18,9 +18,9 @@ use event::{BILLING, SHOP, secret};
 use ledger::{Ledger, Run};
 use plan::{Plan, Step};
 use provider::Provider;
+use relay::{Program, Relay};
 use samples::{Measure, Samples};
 use serde_json::{Value, json};
-use stage::{Program, Stage};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::sync::Arc;
@@ -47,7 +47,7 @@ pub async fn run(options: &Options) -> ExitCode {
     }
     let plan = Plan::new(options);
     println!("\n# soak\n\n{} events in {} min", plan.events, options.minutes);
-    let soak = Soak::start(plan, options.out.clone(), Stage::start(&plan, logs).await).await;
+    let soak = Soak::start(plan, options.out.clone(), Relay::start(&plan, logs).await).await;
     let mut samples = Samples::default();
     tokio::select! {
         () = soak.load() => {}
@@ -61,7 +61,7 @@ pub async fn run(options: &Options) -> ExitCode {
 
 struct Soak {
     run: Arc<Run>,
-    stage: Stage,
+    relay: Relay,
     subscriptions: Vec<Arc<Subscription>>,
     /// Those of the listeners and of the subscriptions.
     ledgers: Vec<Arc<Ledger>>,
@@ -70,28 +70,28 @@ struct Soak {
 }
 
 impl Soak {
-    async fn start(plan: Plan, out: PathBuf, stage: Stage) -> Self {
+    async fn start(plan: Plan, out: PathBuf, relay: Relay) -> Self {
         let run = Arc::new(Run::new(plan));
-        let subscriptions = subscriptions::create(&run, &stage).await;
-        let token = stage.hooksctl(&["token", "create", "--scope", SHOP, "--scope", BILLING]).await;
+        let subscriptions = subscriptions::create(&run, &relay).await;
+        let token = relay.hooksctl(&["token", "create", "--scope", SHOP, "--scope", BILLING]).await;
         let mut tasks = JoinSet::new();
-        let mut ledgers = listeners::start(&run, stage.address(Program::Subscribe), token.trim(), &mut tasks);
+        let mut ledgers = listeners::start(&run, relay.address(Program::Subscribe), token.trim(), &mut tasks);
         ledgers.extend(subscriptions.iter().map(|subscription| subscription.ledger.clone()));
-        Self { run, stage, subscriptions, ledgers, out, _listeners: tasks }
+        Self { run, relay, subscriptions, ledgers, out, _listeners: tasks }
     }
 
     /// Takes all steps while the provider sends its events.
     async fn load(&self) {
         let (run, plan) = (&self.run, self.run.plan);
-        let provider = Provider::start(run, self.stage.address(Program::Ingest));
+        let provider = Provider::start(run, self.relay.address(Program::Ingest));
         for (at, step) in plan.steps() {
             run.sleep_until(at).await;
             run.say(&step.label());
             match step {
                 Step::OutageBegins => run.is_outage.store(true, Ordering::Relaxed),
                 Step::OutageEnds => run.is_outage.store(false, Ordering::Relaxed),
-                Step::Kill(program) => self.stage.kill(program).await,
-                Step::Failover => self.stage.fail_over().await,
+                Step::Kill(program) => self.relay.kill(program).await,
+                Step::Failover => self.relay.fail_over().await,
                 Step::Rotation => self.rotate().await,
             }
         }
@@ -103,13 +103,13 @@ impl Soak {
 
     async fn rotate(&self) {
         let rotations = self.run.rotations_begun.fetch_add(1, Ordering::SeqCst) + 1;
-        let file = self.stage.file("secret", &secret(rotations));
+        let file = self.relay.file("secret", &secret(rotations));
         let overlap = format!("{}s", self.run.plan.unit.max(MIN_OVERLAP).as_secs());
         let options = ["--secret-file", &file, "--overlap", &overlap];
-        self.stage.hooksctl(&[&["sources", "set-secret", SHOP], &options[..]].concat()).await;
+        self.relay.hooksctl(&[&["sources", "set-secret", SHOP], &options[..]].concat()).await;
         self.run.rotations_done.store(rotations, Ordering::SeqCst);
         for subscription in &self.subscriptions {
-            self.stage
+            self.relay
                 .hooksctl(&[&["push", "rotate-secret", subscription.name()], &options[..]].concat())
                 .await;
         }
@@ -124,7 +124,7 @@ impl Soak {
         loop {
             for _ in 0..SAMPLES_PER_PROGRESS_LINE {
                 ticks.tick().await;
-                samples.take(&self.run, &self.stage, &ledgers, &measured).await;
+                samples.take(&self.run, &self.relay, &ledgers, &measured).await;
             }
             self.run.say(&format!(
                 "{} accepted, {} stored, {} not yet received, push takes {} ms, {} MiB of memory, {} failures",
@@ -146,7 +146,7 @@ impl Soak {
         // After a timeout, the ledgers report what is missing.
         wait_for(async || self.ledgers.iter().all(|ledger| ledger.behind(run) == 0)).await;
         run.say("waiting for retention");
-        let deleted = retention::judge(run, &self.stage).await;
+        let deleted = retention::judge(run, &self.relay).await;
         let (accepted, rejected) = (run.accepted.count(), run.rejected.load(Ordering::Relaxed));
         run.say(&format!("{accepted} events accepted, {deleted} deleted, {rejected} requests rejected\n"));
         // In a short run, a busy machine can delay a new secret, or the provider's switch to it.
@@ -175,7 +175,7 @@ impl Soak {
         });
         write(&self.out.join("soak.json"), &format!("{all:#}\n"));
         write(&self.out.join("soak.svg"), &plot::draw(plan, samples));
-        self.stage.save_logs();
+        self.relay.save_logs();
     }
 
     fn conclude(&self) -> ExitCode {
@@ -184,7 +184,7 @@ impl Soak {
             println!("passed{}", if self.run.plan.is_full() { "" } else { " (too short to judge growth)" });
             return ExitCode::SUCCESS;
         }
-        self.stage.print_last_lines();
+        self.relay.print_last_lines();
         eprintln!("\nfailed:\n  {}", failures.join("\n  "));
         ExitCode::FAILURE
     }

@@ -1,6 +1,6 @@
 //! The schedule of a run. Times are multiples of a unit, which is a minute in a full run and less in a shorter one.
 
-use super::stage::Program;
+use super::relay::Program;
 use crate::options::Options;
 use std::time::Duration;
 

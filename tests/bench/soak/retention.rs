@@ -1,7 +1,7 @@
 //! Checks that maintenance deletes what has expired, and nothing else.
 
 use super::ledger::Run;
-use super::stage::Stage;
+use super::relay::Relay;
 use super::wait_for;
 use std::time::{Duration, SystemTime};
 
@@ -14,11 +14,11 @@ const COUNTS: &str = "select (select count(*) from hooks_relay.events where sour
         + (select count(*) from hooks_relay.duplicates where received_at < $1)";
 
 /// Call it when all consumers have their events. Returns the number of deleted events.
-pub async fn judge(run: &Run, stage: &Stage) -> u64 {
+pub async fn judge(run: &Run, relay: &Relay) -> u64 {
     let (retention, accepted) = (run.plan.retention(), run.accepted.count() as u64);
     let expired = run.plan.duration.saturating_sub(retention).max(FIRST_EVENTS);
     let before = SystemTime::now() - (run.elapsed() - expired);
-    let client = stage.connect().await.expect("a connection to the new primary");
+    let client = relay.connect().await.expect("a connection to the new primary");
     let count = async || {
         let row = client.query_one(COUNTS, &[&before]).await.expect("the counts of rows");
         (row.get::<_, i64>(0) as u64, row.get::<_, i64>(1))

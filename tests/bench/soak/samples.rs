@@ -1,7 +1,7 @@
 //! Measures the relay over time, and decides whether something grows.
 
 use super::ledger::{Ledger, Run};
-use super::stage::Stage;
+use super::relay::Relay;
 use crate::cpu;
 use crate::report::{percentile, short};
 use serde_json::{Value, json};
@@ -73,7 +73,7 @@ type Values = Vec<(Measure, String, f64)>;
 
 impl Samples {
     /// Adds a point to every series. `measured` names the ledgers whose latency counts.
-    pub async fn take(&mut self, run: &Run, stage: &Stage, ledgers: &[&Ledger], measured: &[&str]) {
+    pub async fn take(&mut self, run: &Run, relay: &Relay, ledgers: &[&Ledger], measured: &[&str]) {
         let (seconds, mut values) = (run.elapsed().as_secs_f64(), Values::new());
         for ledger in ledgers.iter().copied().chain([&run.accepted]) {
             let latencies = ledger.take_latencies();
@@ -83,12 +83,12 @@ impl Samples {
             }
         }
         values.extend(ledgers.iter().map(|one| (Measure::Backlog, one.name.clone(), one.behind(run) as f64)));
-        for (program, pid) in stage.pids() {
+        for (program, pid) in relay.pids() {
             let descriptors = std::fs::read_dir(format!("/proc/{pid}/fd")).map_or(0, Iterator::count);
             values.push((Measure::Memory, program.name().into(), private_mib(pid).sum()));
             values.push((Measure::Descriptors, program.name().into(), descriptors as f64));
         }
-        match async { database(&stage.connect().await?).await }.await {
+        match async { database(&relay.connect().await?).await }.await {
             Ok(more) => values.extend(more),
             Err(error) => run.say(&format!("no sample of the database: {error}")),
         }

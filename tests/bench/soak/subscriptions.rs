@@ -2,7 +2,7 @@
 
 use super::event::{BILLING, Event, SHOP, secret};
 use super::ledger::{Ledger, Promise, Run};
-use super::stage::Stage;
+use super::relay::Relay;
 use crate::receiver::{self, header};
 use hooks_testkit::sign::hmac_sha256;
 use serde_json::{Value, json};
@@ -95,8 +95,8 @@ pub struct Subscription {
 }
 
 /// Starts the receivers and creates their subscriptions.
-pub async fn create(run: &Arc<Run>, stage: &Stage) -> Vec<Arc<Subscription>> {
-    let (script, secret_file) = (stage.file("script.js", SCRIPT), stage.file("secret", &secret(0)));
+pub async fn create(run: &Arc<Run>, relay: &Relay) -> Vec<Arc<Subscription>> {
+    let (script, secret_file) = (relay.file("script.js", SCRIPT), relay.file("secret", &secret(0)));
     let mut all = Vec::new();
     for kind in [Kind::All, Kind::Slow, Kind::Failing, Kind::Scripted, Kind::Ordered, Kind::OrderedWithFilter]
     {
@@ -107,7 +107,7 @@ pub async fn create(run: &Arc<Run>, stage: &Stage) -> Vec<Arc<Subscription>> {
         let address = receiver::serve(0, move |head, body| subscription.receive(&run, head, body)).await;
         let (url, (source, options)) = (format!("http://{address}/"), kind.arguments(&script));
         let add = ["push", "add", source, &url, "--name", kind.name(), "--secret-file", &secret_file];
-        stage.hooksctl(&[&add[..], &options].concat()).await;
+        relay.hooksctl(&[&add[..], &options].concat()).await;
     }
     all
 }

@@ -11,7 +11,7 @@ use hooks_testkit::receiver::Receiver;
 use serde_json::Value;
 use sha2::{Digest, Sha256};
 
-use crate::relay::{PushRelay, SOURCES, TIMEOUT, TOKEN, listen, make_token, signed, start};
+use crate::relay::{Relay, SOURCES, TIMEOUT, TOKEN, listen, make_token, signed, start};
 
 /// The names and values of a `header_list`, as bytes.
 fn header_list(data: &Value) -> Vec<(Vec<u8>, Vec<u8>)> {
@@ -89,7 +89,7 @@ async fn nasty_requests_are_unchanged_in_the_stream_and_the_fetch_routes() {
 async fn nasty_requests_are_pushed_unchanged() {
     let receiver = Receiver::start().await;
     let add = [&receiver.url("/hook"), "--preserve-method", "--forward-credentials"];
-    let relay = PushRelay::start("", &add, &[]).await;
+    let relay = Relay::start("", &add, &[]).await;
     let all = Nasty::all("/ingest/one", signed);
     for nasty in &all {
         let mut connection = RawConnection::connect(relay.ingest.address().await).await;

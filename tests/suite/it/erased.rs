@@ -1,6 +1,6 @@
 //! What hooksctl does with erased events, against all four services.
 
-use crate::full_relay::FullRelay;
+use crate::full_relay::Relay;
 use crate::outage::arrivals;
 use crate::relay::{ADMIN, TIMEOUT};
 use hooks_testkit::gate::Gate;
@@ -8,8 +8,8 @@ use hooks_testkit::process::{Launch, Signal};
 use hooks_testkit::receiver::Script;
 
 /// A relay with four events, of which the second and the third are erased. Each body is its event's number.
-async fn start() -> FullRelay {
-    let relay = FullRelay::start("  door: {verifier: generic_api_key, secret: KEY}").await;
+async fn start() -> Relay {
+    let relay = Relay::start("  door: {verifier: generic_api_key, secret: KEY}").await;
     for number in 1..=4 {
         relay.store("door", &[], number.to_string().as_bytes()).await;
     }
@@ -17,7 +17,7 @@ async fn start() -> FullRelay {
     relay
 }
 
-async fn bodies(relay: &FullRelay, path: &str, count: usize) -> String {
+async fn bodies(relay: &Relay, path: &str, count: usize) -> String {
     let requests = arrivals(relay, path, count).await;
     requests.iter().map(|request| String::from_utf8_lossy(&request.body)).collect::<Vec<_>>().join(" ")
 }

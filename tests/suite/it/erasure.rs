@@ -1,7 +1,7 @@
 //! Erasing events with `hooksctl` and the API, while all services run.
 
 use crate::erasure_scenario::{ADDRESS, OTHERS, SOURCES, Scenario, has_address};
-use crate::full_relay::FullRelay;
+use crate::full_relay::Relay;
 use crate::relay::{ADMIN, TIMEOUT};
 use hooks_testkit::process::Signal;
 use hooks_testkit::receiver::Script;
@@ -9,7 +9,7 @@ use hooks_testkit::until;
 use serde_json::{Value, json};
 
 /// The tables in which a row has the address.
-async fn tables_with_address(relay: &FullRelay) -> Vec<String> {
+async fn tables_with_address(relay: &Relay) -> Vec<String> {
     let tables = "select relname::text from pg_class
         where relnamespace = 'hooks_relay'::regnamespace and relkind in ('r', 'p') and not relispartition order by 1";
     let mut found = Vec::new();
@@ -24,7 +24,7 @@ async fn tables_with_address(relay: &FullRelay) -> Vec<String> {
 }
 
 /// The pages and responses of the API that show the address.
-async fn pages_with_address(relay: &FullRelay) -> Vec<String> {
+async fn pages_with_address(relay: &Relay) -> Vec<String> {
     let lists =
         ["/", "/events", "/deliveries", "/push", "/audit", "/api/events", "/api/deliveries", "/api/audit"];
     let mut paths = lists.map(str::to_owned).to_vec();
@@ -53,7 +53,7 @@ async fn pages_with_address(relay: &FullRelay) -> Vec<String> {
 }
 
 /// The events that a new listener of `shop` gets, up to the event `last`.
-async fn streamed(relay: &FullRelay, last: i64) -> Vec<i64> {
+async fn streamed(relay: &Relay, last: i64) -> Vec<i64> {
     let (mut stream, mut sequences) = (relay.listen(ADMIN, "shop?since=0").await, Vec::new());
     while sequences.last() != Some(&last) {
         sequences.push(stream.next_message(TIMEOUT).await.sequence());
@@ -61,7 +61,7 @@ async fn streamed(relay: &FullRelay, last: i64) -> Vec<i64> {
     sequences
 }
 
-async fn erased(relay: &FullRelay) -> String {
+async fn erased(relay: &Relay) -> String {
     let sql = "select coalesce(string_agg(source || '/' || sequence, ' ' order by source, sequence), '')
         from events where erased_at is not null";
     relay.db.query_one(sql, &[]).await.get(0)
@@ -113,7 +113,7 @@ async fn erased_address_is_in_no_page_stream_push_table_or_log() {
 
 #[tokio::test]
 async fn only_a_confirming_administrator_erases_and_only_the_selected_events() {
-    let relay = FullRelay::start(SOURCES).await;
+    let relay = Relay::start(SOURCES).await;
     for (source, customer, order) in
         [("shop", 1, 1), ("shop", 2, 2), ("shop", 1, 3), ("crm", 1, 4), ("crm", 3, 5)]
     {
@@ -161,7 +161,7 @@ async fn only_a_confirming_administrator_erases_and_only_the_selected_events() {
 
 #[tokio::test]
 async fn scan_continues_across_requests_days_and_sources() {
-    let relay = FullRelay::start(SOURCES).await;
+    let relay = Relay::start(SOURCES).await;
     // 1,500 events of each source, on two days. Two of three contain the address.
     let fill = "with heads as (
             insert into source_heads (source, last_sequence) values ('gone', 1500), ('old', 1500)),
@@ -186,7 +186,7 @@ async fn scan_continues_across_requests_days_and_sources() {
 
 #[tokio::test]
 async fn detached_partition_that_will_return_does_not_escape() {
-    let relay = FullRelay::start(SOURCES).await;
+    let relay = Relay::start(SOURCES).await;
     relay.receiver.respond("/shop", Script::status(500));
     relay.push_add("shop", "shop", &["--retry", r#"["1h"]"#]).await;
     relay.store("shop", &[], ADDRESS.as_bytes()).await;

@@ -1,7 +1,7 @@
 //! A relay that holds one person's address in every form and place, with a listener connected, a retry pending and a
 //! request in flight.
 
-use crate::full_relay::FullRelay;
+use crate::full_relay::Relay;
 use crate::relay::{ADMIN, TIMEOUT};
 use flate2::write::GzEncoder;
 use hooks_testkit::gate::Gate;
@@ -31,7 +31,7 @@ fn gzip(text: &str) -> Vec<u8> {
 }
 
 pub struct Scenario {
-    pub relay: FullRelay,
+    pub relay: Relay,
     /// Has received all events of `shop`.
     pub listener: Stream,
     /// Holds the response to the request in flight.
@@ -41,7 +41,7 @@ pub struct Scenario {
 impl Scenario {
     /// The ordered subscription `shop` waits for a retry of `shop/1`. `crm` waits for the response to `crm/1`.
     pub async fn start() -> Self {
-        let (relay, gate) = (FullRelay::start(SOURCES).await, Gate::closed());
+        let (relay, gate) = (Relay::start(SOURCES).await, Gate::closed());
         let rejection = Script::status(500).body(format!("no customer {ADDRESS}"));
         relay.receiver.respond_in_turn("/shop", [rejection.clone(), Script::status(200)]);
         relay.receiver.respond("/crm", rejection.after(gate.clone()));

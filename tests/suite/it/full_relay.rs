@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 /// The secret of sources with `verifier: generic_api_key` and others that send it in plain text.
 pub const KEY: &str = "key-of-the-source";
 
-pub struct FullRelay {
+pub struct Relay {
     pub ingest: Service,
     pub subscribe: Service,
     pub inspector: Service,
@@ -36,7 +36,7 @@ async fn launch(service: &str, db: &TestDb, config: &ConfigFile, keys: &str, rou
 /// Turns the URL of the database into the one that a service gets.
 type Route<'a> = &'a dyn Fn(&str) -> String;
 
-impl FullRelay {
+impl Relay {
     /// `sources` are the lines below `sources:`. `KEY` in them stands for [`KEY`].
     pub async fn start(sources: &str) -> Self {
         Self::start_on(TestDb::create().await, sources, &str::to_owned).await

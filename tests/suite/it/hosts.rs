@@ -1,6 +1,6 @@
 //! Every program reaches the host that works, also if another one drops packets, says nothing or freezes.
 
-use crate::full_relay::FullRelay;
+use crate::full_relay::Relay;
 use crate::relay::{ADMIN, TIMEOUT};
 use hooks_testkit::db::TestDb;
 use hooks_testkit::http::get;
@@ -22,7 +22,7 @@ fn with_hosts(url: &str, hosts: &[SocketAddr]) -> String {
 }
 
 /// Checks the way of one event through every program.
-async fn assert_works(relay: &FullRelay, body: &str) {
+async fn assert_works(relay: &Relay, body: &str) {
     let sequence = until(TIMEOUT, "ingest to accept", async || {
         let response = relay.post("shop", &[("Idempotency-Key", body)], body.as_bytes()).await;
         response.header("x-hooks-sequence").and_then(|text| text.parse::<i64>().ok())
@@ -50,7 +50,7 @@ async fn programs_start_although_the_first_hosts_drop_packets_or_say_nothing() {
     silent.blackhole().await;
     slow.delay_by(Duration::from_millis(20));
     let route = |url: &str| with_hosts(url, &[dead.addr(), silent.addr(), slow.addr()]);
-    let relay = FullRelay::start_on(db, SOURCES, &route).await;
+    let relay = Relay::start_on(db, SOURCES, &route).await;
     relay.push_add("shop", "app", &[]).await;
     let url = route(&relay.db.url());
     let (doctor, ()) = tokio::join!(
@@ -65,7 +65,7 @@ async fn programs_leave_a_host_that_freezes_under_traffic() {
     let db = TestDb::create().await;
     let (a, b) = (Proxy::to(db.cluster().address()).await, Proxy::to(db.cluster().address()).await);
     b.refuse().await;
-    let relay = FullRelay::start_on(db, SOURCES, &|url| with_hosts(url, &[a.addr(), b.addr()])).await;
+    let relay = Relay::start_on(db, SOURCES, &|url| with_hosts(url, &[a.addr(), b.addr()])).await;
     relay.push_add("shop", "app", &[]).await;
     let mut stream = relay.listen(ADMIN, "shop?since=0").await;
     let (sent, is_done) = (Cell::new(0), Cell::new(false));

@@ -1,6 +1,6 @@
 //! Credentials of sources, proxies and receivers stay where they belong, also after a source has changed.
 
-use crate::full_relay::{FullRelay, KEY};
+use crate::full_relay::{KEY, Relay};
 use crate::relay::{ADMIN, TIMEOUT};
 use hooks_testkit::receiver::{Receiver, Script};
 use serde_json::json;
@@ -17,7 +17,7 @@ const PROXIED: [(&str, &str); 7] = [
 
 #[tokio::test]
 async fn headers_of_proxies_are_left_out_or_masked() {
-    let relay = FullRelay::start(
+    let relay = Relay::start(
         "  door: {verifier: {type: token, from: ['query:auth', 'header:Cf-Webhook-Auth']}, secret: KEY}",
     )
     .await;
@@ -50,7 +50,7 @@ async fn headers_of_proxies_are_left_out_or_masked() {
 #[tokio::test]
 async fn removed_or_changed_source_keeps_its_credentials_and_its_retention() {
     let lab = "  lab: {verifier: {type: token, from: 'header:X-Pass'}, secret: KEY, retention: forever}\n";
-    let relay = FullRelay::start(&format!("{lab}{}", lab.replace("lab", "changed"))).await;
+    let relay = Relay::start(&format!("{lab}{}", lab.replace("lab", "changed"))).await;
     for source in ["lab", "changed"] {
         relay.push_add(source, source, &[]).await;
         relay.ctl(&["push", "pause", source]).await;
@@ -84,7 +84,7 @@ async fn removed_or_changed_source_keeps_its_credentials_and_its_retention() {
 
 #[tokio::test]
 async fn only_administrators_see_the_path_of_a_receiver() {
-    let relay = FullRelay::start("  door: {verifier: generic_api_key, secret: KEY}").await;
+    let relay = Relay::start("  door: {verifier: generic_api_key, secret: KEY}").await;
     let (_, member) = relay.user("ada", "member", &["door", "hooks.system"]).await;
     relay.receiver.respond_elsewhere(Script::status(410));
     relay.push_add("door", "chat", &[]).await;
@@ -106,7 +106,7 @@ async fn only_administrators_see_the_path_of_a_receiver() {
 
 #[tokio::test]
 async fn loopback_never_uses_a_proxy_and_errors_name_one_that_was_used() {
-    let relay = FullRelay::start("  door: {verifier: generic_api_key, secret: KEY}").await;
+    let relay = Relay::start("  door: {verifier: generic_api_key, secret: KEY}").await;
     let proxy = Receiver::start().await;
     proxy.respond_elsewhere(Script::status(502));
     let url = format!("http://user:proxy-password@{}", proxy.address());
@@ -121,8 +121,7 @@ async fn loopback_never_uses_a_proxy_and_errors_name_one_that_was_used() {
 
 #[tokio::test]
 async fn copy_of_a_credential_header_is_masked_everywhere() {
-    let relay =
-        FullRelay::start("  lab: {verifier: {type: token, from: 'header:X-Pass'}, secret: KEY}").await;
+    let relay = Relay::start("  lab: {verifier: {type: token, from: 'header:X-Pass'}, secret: KEY}").await;
     relay.receiver.respond("/path-secret", Script::status(404).body("Cannot POST /path-secret"));
     relay.push_add("lab", "path-secret", &["--record-response", "200"]).await;
     relay.store("lab", &[("X-Pass", KEY), ("X-Original-Pass", KEY)], b"{}").await;
@@ -141,7 +140,7 @@ async fn copy_of_a_credential_header_is_masked_everywhere() {
 async fn removing_a_paused_source_does_not_release_its_events() {
     let other = "  other: {verifier: generic_api_key, secret: KEY}\n";
     let relay =
-        FullRelay::start(&format!("{other}  held: {{verifier: generic_api_key, secret: KEY, paused: true}}"))
+        Relay::start(&format!("{other}  held: {{verifier: generic_api_key, secret: KEY, paused: true}}"))
             .await;
     for source in ["held", "other"] {
         relay.push_add(source, source, &[]).await;

@@ -1,6 +1,6 @@
 //! Sources that the API creates get the same delivery, alerts and retention as those in `hooks.yaml`.
 
-use crate::full_relay::{FullRelay, KEY};
+use crate::full_relay::{KEY, Relay};
 use crate::outage::{arrivals, is_fresh, system_events};
 use crate::relay::ADMIN;
 use hooks_testkit::process::run;
@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 const IN_FILE: &str = "  door: {verifier: generic_api_key, secret: KEY}";
 const SECRET: &str = "whsec_of_the_managed_source";
 
-async fn change(relay: &FullRelay, method: &str, path: &str, body: Value) {
+async fn change(relay: &Relay, method: &str, path: &str, body: Value) {
     let response = relay.call(ADMIN, method, &format!("/api/sources{path}"), body).await;
     assert_eq!(response.status / 100, 2, "{}", response.text());
     // The API stops waiting after five seconds, which a busy machine may exceed.
@@ -21,14 +21,14 @@ async fn change(relay: &FullRelay, method: &str, path: &str, body: Value) {
 }
 
 /// Sends an event that Stripe has signed 200 seconds ago. Returns the status.
-async fn pay(relay: &FullRelay, secret: &str, id: &str, event_type: &str) -> u16 {
+async fn pay(relay: &Relay, secret: &str, id: &str, event_type: &str) -> u16 {
     let body = json!({"id": id, "type": event_type}).to_string();
     let headers = sign::stripe(secret, sign::now() - 200, body.as_bytes());
     relay.post("pay", &borrowed(&headers), body.as_bytes()).await.status
 }
 
 /// Runs `--maintain-once` and returns how many events the source has afterwards.
-async fn maintain(relay: &FullRelay, source: &str) -> i64 {
+async fn maintain(relay: &Relay, source: &str) -> i64 {
     let args = ["--maintain-once", "--config", &relay.config.path().display().to_string()];
     let url = relay.db.url_for("maintenance");
     run("hooks-push-worker", &args, &[("HOOKS_DATABASE_URL", &url)], b"").await.expect_success();
@@ -36,7 +36,7 @@ async fn maintain(relay: &FullRelay, source: &str) -> i64 {
 }
 
 /// Makes the events of a source two hours old. The previous day may need its partition for that.
-async fn age_events(relay: &FullRelay, source: &str) {
+async fn age_events(relay: &Relay, source: &str) {
     let script = format!(
         "set role hooks_owner;
          select create_events_partition(((now() - interval '2 hours') at time zone 'UTC')::date);
@@ -47,7 +47,7 @@ async fn age_events(relay: &FullRelay, source: &str) {
 
 #[tokio::test]
 async fn managed_source_has_renewed_signatures_filters_alerts_and_retention() {
-    let relay = FullRelay::start(IN_FILE).await;
+    let relay = Relay::start(IN_FILE).await;
     change(&relay, "POST", "", json!({"name": "pay", "verifier": "stripe", "secret": SECRET})).await;
     relay.push_add("pay", "shop", &["--where", "type=invoice.paid"]).await;
     assert_eq!(pay(&relay, SECRET, "skipped", "invoice.created").await, 200);
@@ -83,7 +83,7 @@ async fn managed_source_has_renewed_signatures_filters_alerts_and_retention() {
 
 #[tokio::test]
 async fn managed_source_pauses_and_finishes_its_deliveries_after_it_is_deleted() {
-    let relay = FullRelay::start(IN_FILE).await;
+    let relay = Relay::start(IN_FILE).await;
     let verifier = json!({"type": "token", "from": "header:X-Gate"});
     change(&relay, "POST", "", json!({"name": "gate", "verifier": verifier, "secret": KEY})).await;
     relay.receiver.respond_in_turn("/shop", [Script::status(500), Script::status(200)]);

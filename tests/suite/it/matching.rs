@@ -1,6 +1,6 @@
 //! Filters and the search see every event in every form, or say that they cannot.
 
-use crate::full_relay::FullRelay;
+use crate::full_relay::Relay;
 use crate::relay::{ADMIN, TIMEOUT};
 use flate2::write::GzEncoder;
 use serde_json::{Map, Value, json};
@@ -18,7 +18,7 @@ fn gzip(body: &[u8]) -> Vec<u8> {
 }
 
 /// The sequences that a search finds on all its pages, oldest first.
-async fn search(relay: &FullRelay, query: &str) -> Vec<i64> {
+async fn search(relay: &Relay, query: &str) -> Vec<i64> {
     let query: String = query.bytes().map(|byte| format!("%{byte:02x}")).collect();
     let (mut found, mut next) = (Vec::new(), Some(format!("/api/events?source=crm&q={query}")));
     while let Some(path) = next {
@@ -38,7 +38,7 @@ async fn search(relay: &FullRelay, query: &str) -> Vec<i64> {
 
 #[tokio::test]
 async fn push_stream_and_search_agree_on_batches_patterns_and_compressed_bodies() {
-    let relay = FullRelay::start(SOURCES).await;
+    let relay = Relay::start(SOURCES).await;
     let batch = br#"[{"type": "contact.creation", "id": 1}, {"type": "contact.deletion", "id": 2}]"#;
     relay.store("crm", &[], batch).await;
     relay.store("crm", &GZIP, &gzip(br#"{"type": "contact.deletion", "id": 1}"#)).await;
@@ -82,7 +82,7 @@ async fn push_stream_and_search_agree_on_batches_patterns_and_compressed_bodies(
 
 #[tokio::test]
 async fn search_finds_events_that_are_cut_too_large_or_not_indexed() {
-    let relay = FullRelay::start(SOURCES).await;
+    let relay = Relay::start(SOURCES).await;
     let mut wide: Map<String, Value> = (0..500).map(|n| (format!("field{n}"), n.into())).collect();
     wide.insert("wanted".into(), true.into());
     let deep = (0..14).fold(json!({"wanted": true}), |inner, _| json!([inner]));

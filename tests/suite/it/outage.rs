@@ -1,7 +1,7 @@
 //! A receiver is down: signatures are renewed, a system event reports it, and the backlog is sent. The tests move times
 //! in the database instead of waiting.
 
-use crate::full_relay::{FullRelay, KEY};
+use crate::full_relay::{KEY, Relay};
 use crate::relay::{ADMIN, KEYS, TIMEOUT};
 use hooks_testkit::config::ConfigFile;
 use hooks_testkit::process::{Service, Signal};
@@ -15,7 +15,7 @@ const API_KEY_SOURCE: &str = "  door: {verifier: generic_api_key, secret: KEY}";
 const SIX_MINUTES: &str = "interval '6 minutes'";
 
 /// Stores an event whose signature is `age` seconds old. Returns that signature.
-async fn pay(relay: &FullRelay, secret: &str, id: &str, age: i64) -> String {
+async fn pay(relay: &Relay, secret: &str, id: &str, age: i64) -> String {
     let body = format!(r#"{{"id":  "{id}"}}"#);
     let headers = sign::stripe(secret, sign::now() - age, body.as_bytes());
     relay.store("pay", &borrowed(&headers), body.as_bytes()).await;
@@ -31,7 +31,7 @@ pub fn is_fresh(request: &Request, secret: &str) -> bool {
     (now - 60..=now).flat_map(made_at).any(|made| made.split(',').all(|part| signature.contains(part)))
 }
 
-pub async fn arrivals(relay: &FullRelay, path: &str, count: usize) -> Vec<Request> {
+pub async fn arrivals(relay: &Relay, path: &str, count: usize) -> Vec<Request> {
     until(TIMEOUT, &format!("{count} requests to {path}"), async || {
         Some(relay.receiver.requests_to(path)).filter(|all| all.len() >= count).ok_or("fewer")
     })
@@ -44,7 +44,7 @@ async fn stop(service: &Service) {
 }
 
 /// Lets `count` events of `door` fail once for the subscription `shop`, whose retries are an hour apart.
-async fn fail(relay: &FullRelay, count: usize, options: &[&str]) {
+async fn fail(relay: &Relay, count: usize, options: &[&str]) {
     relay.receiver.respond("/shop", Script::status(500));
     relay.push_add("door", "shop", &[&["--retry", r#"["1h","1h","1h"]"#], options].concat()).await;
     for _ in 0..count {
@@ -55,7 +55,7 @@ async fn fail(relay: &FullRelay, count: usize, options: &[&str]) {
     relay.wait_for("select count(*) from subscription_cursors where last_status = 500", "1").await;
 }
 
-pub async fn system_events(relay: &FullRelay, expected: &str) -> Vec<Value> {
+pub async fn system_events(relay: &Relay, expected: &str) -> Vec<Value> {
     let system_rows = "from events where source = 'hooks.system'";
     relay
         .wait_for(&format!("select string_agg(event_type, ' ' order by sequence) {system_rows}"), expected)
@@ -66,7 +66,7 @@ pub async fn system_events(relay: &FullRelay, expected: &str) -> Vec<Value> {
 
 #[tokio::test]
 async fn old_signature_is_renewed_with_its_own_secret_and_a_young_one_stays() {
-    let relay = FullRelay::start(STRIPE).await;
+    let relay = Relay::start(STRIPE).await;
     relay.push_add("pay", "shop", &["--ordered"]).await;
     relay.push_add("pay", "off", &["--ordered", "--resign", "false"]).await;
     let old = pay(&relay, "test-secret", "old", 200).await;
@@ -86,7 +86,7 @@ async fn old_signature_is_renewed_with_its_own_secret_and_a_young_one_stays() {
 
 #[tokio::test]
 async fn secret_of_the_source_never_signs_the_output_of_a_script() {
-    let (relay, folder) = (FullRelay::start(STRIPE).await, ConfigFile::write(""));
+    let (relay, folder) = (Relay::start(STRIPE).await, ConfigFile::write(""));
     for (name, statement) in [
         ("body", "webhook.payload.id = 'forged'"),
         ("header", "webhook.headers.team = 'a'"),
@@ -115,7 +115,7 @@ async fn secret_of_the_source_never_signs_the_output_of_a_script() {
 
 #[tokio::test]
 async fn events_of_another_verifier_or_source_keep_their_signature() {
-    let relay = FullRelay::start("  pay: {verifier: generic_api_key, secret: KEY}").await;
+    let relay = Relay::start("  pay: {verifier: generic_api_key, secret: KEY}").await;
     let forged = pay(&relay, "forged", "earlier", 200).await;
     let other = "  other: {verifier: stripe, secret: other-secret}";
     let relay = relay.restart(&format!("{STRIPE}\n{other}")).await;
@@ -133,7 +133,7 @@ async fn events_of_another_verifier_or_source_keep_their_signature() {
 
 #[tokio::test]
 async fn delivery_waits_a_minute_for_a_missing_secret_and_then_says_why() {
-    let mut relay = FullRelay::start(STRIPE).await;
+    let mut relay = Relay::start(STRIPE).await;
     stop(&relay.ingest).await;
     relay.ingest = relay.another("ingest", "").await;
     relay.push_add("pay", "shop", &[]).await;
@@ -154,7 +154,7 @@ async fn delivery_waits_a_minute_for_a_missing_secret_and_then_says_why() {
 
 #[tokio::test]
 async fn outage_is_reported_once_and_recovery_restarts_the_backlog() {
-    let relay = FullRelay::start(API_KEY_SOURCE).await;
+    let relay = Relay::start(API_KEY_SOURCE).await;
     let _second = relay.another("push-worker", KEYS).await;
     fail(&relay, 3, &[]).await;
     assert!(relay.ctl(&["doctor"]).await.stdout.contains("hooksctl push add hooks.system URL"));
@@ -190,7 +190,7 @@ async fn outage_is_reported_once_and_recovery_restarts_the_backlog() {
 
 #[tokio::test]
 async fn event_that_is_still_rejected_after_a_recovery_is_no_new_outage() {
-    let relay = FullRelay::start(API_KEY_SOURCE).await;
+    let relay = Relay::start(API_KEY_SOURCE).await;
     fail(&relay, 1, &[]).await;
     relay
         .db
@@ -212,7 +212,7 @@ async fn event_that_is_still_rejected_after_a_recovery_is_no_new_outage() {
 
 #[tokio::test]
 async fn one_command_a_new_url_and_a_resume_each_send_the_backlog() {
-    let relay = FullRelay::start(API_KEY_SOURCE).await;
+    let relay = Relay::start(API_KEY_SOURCE).await;
     fail(&relay, 7, &[]).await;
     let cycles = "select sum(attempts) || ' ' || sum(cycle_attempts) from deliveries where state = 'pending'";
     let shown = relay.ctl(&["push", "show", "shop"]).await.stdout;
@@ -231,7 +231,7 @@ async fn one_command_a_new_url_and_a_resume_each_send_the_backlog() {
 
 #[tokio::test]
 async fn cancelling_everything_includes_the_backlog_and_ends_the_failure() {
-    let relay = FullRelay::start(API_KEY_SOURCE).await;
+    let relay = Relay::start(API_KEY_SOURCE).await;
     fail(&relay, 4, &["--ordered"]).await;
     let waiting = relay.ctl_with(&["deliveries", "show", "door/3"], &[]).await.stderr;
     assert!(waiting.contains("hooksctl push show shop"), "{waiting}");
@@ -247,8 +247,7 @@ async fn cancelling_everything_includes_the_backlog_and_ends_the_failure() {
 #[tokio::test]
 async fn test_is_one_request_outside_a_blocked_queue() {
     let relay =
-        FullRelay::start(&format!("{API_KEY_SOURCE}\n{STRIPE}\n  hub: {{verifier: github, secret: KEY}}"))
-            .await;
+        Relay::start(&format!("{API_KEY_SOURCE}\n{STRIPE}\n  hub: {{verifier: github, secret: KEY}}")).await;
     fail(&relay, 2, &["--ordered"]).await;
     let blocker: String = relay.db.query_one("select id from deliveries", &[]).await.get(0);
     assert!(
@@ -275,7 +274,7 @@ async fn test_is_one_request_outside_a_blocked_queue() {
 
 #[tokio::test]
 async fn rejecting_and_silent_sources_and_stalled_outboxes_are_reported_until_they_recover() {
-    let relay = FullRelay::start(&format!(
+    let relay = Relay::start(&format!(
         "{API_KEY_SOURCE}\n  beat: {{verifier: generic_api_key, secret: KEY, expect_every: 5m}}"
     ))
     .await;
@@ -317,7 +316,7 @@ async fn rejecting_and_silent_sources_and_stalled_outboxes_are_reported_until_th
 #[tokio::test]
 async fn receiver_learns_the_type_and_the_path_without_credentials() {
     let door = "  door: {verifier: {type: token, from: 'query:auth', event_type: 'json:/kind'}, secret: KEY}";
-    let relay = FullRelay::start(door).await;
+    let relay = Relay::start(door).await;
     relay.push_add("door", "shop", &["--ordered"]).await;
     let forged = [("X-Hooks-Event-Type", "forged"), ("X-Hooks-Original-Path", "/forged")];
     relay.store(&format!("door/eu?a=%2F&auth={KEY}&token=t"), &forged, br#"{"kind": "order.placed"}"#).await;

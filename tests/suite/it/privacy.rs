@@ -8,7 +8,7 @@ use hooks_testkit::sign::{borrowed, hmac_sha256};
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 
-use crate::relay::{ADMIN, KEYS, PushRelay, SECRET, TIMEOUT, TOKEN, listen, make_token, signed};
+use crate::relay::{ADMIN, KEYS, Relay, SECRET, TIMEOUT, TOKEN, listen, make_token, signed};
 
 const BODY: &[u8] = br#"{"customer":"body-of-an-accepted-event"}"#;
 const REJECTED_BODY: &[u8] = br#"{"customer":"body-of-a-rejected-request"}"#;
@@ -16,7 +16,7 @@ const AUTHORIZATION: &str = "Bearer credential-of-a-provider";
 const PASSWORD: &str = "password of a person";
 
 /// Sends a JSON request to the inspector as an administrator.
-async fn call(relay: &PushRelay, method: &str, path: &str, body: &Value) -> RawResponse {
+async fn call(relay: &Relay, method: &str, path: &str, body: &Value) -> RawResponse {
     let authorization = format!("Bearer {ADMIN}");
     let headers = [("Content-Type", "application/json"), ("Authorization", authorization.as_str())];
     let body = if body.is_null() { Vec::new() } else { body.to_string().into_bytes() };
@@ -27,7 +27,7 @@ async fn call(relay: &PushRelay, method: &str, path: &str, body: &Value) -> RawR
 async fn log_of_everything(level: &str) -> String {
     let receiver = Receiver::start().await;
     let log_level = ("HOOKS_LOG_LEVEL", level);
-    let relay = PushRelay::start("", &[&receiver.url("/hook")], &[log_level]).await;
+    let relay = Relay::start("", &[&receiver.url("/hook")], &[log_level]).await;
     make_token(&relay.db).await;
     let (name, url) = relay.db.env_for("subscribe");
     let subscribe = Launch::service("hooks-subscribe").config(relay.config.path()).env(name, url);

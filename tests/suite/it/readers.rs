@@ -86,7 +86,7 @@ async fn keepalives_only(stream: &mut Stream, seen: &mut Vec<i64>) -> bool {
 }
 
 /// Three ingests with slow connections to the database, two subscribes, and at each subscribe two readers per source.
-struct Stage {
+struct Relay {
     db: TestDb,
     _config: ConfigFile,
     _links: Vec<Proxy>,
@@ -96,7 +96,7 @@ struct Stage {
     load: Load,
 }
 
-impl Stage {
+impl Relay {
     /// `listen_url` is the subscribes' `listen_database_url`.
     async fn start(db: TestDb, listen_url: &str) -> Self {
         make_token(&db).await;
@@ -152,17 +152,17 @@ impl Stage {
 async fn readers_miss_nothing_when_commits_finish_out_of_order() {
     let db = TestDb::create().await;
     let url = db.url_for("subscribe");
-    let stage = Stage::start(db, &url).await;
-    stage.load.wait_accepted(1500).await;
-    assert!(stage.settle().await >= 1500);
+    let relay = Relay::start(db, &url).await;
+    relay.load.wait_accepted(1500).await;
+    assert!(relay.settle().await >= 1500);
 }
 
 #[tokio::test]
 async fn readers_miss_nothing_without_notifications() {
     let db = TestDb::create().await;
-    let stage = Stage::start(db, "off").await;
-    stage.load.wait_accepted(800).await;
-    assert!(stage.settle().await >= 800);
+    let relay = Relay::start(db, "off").await;
+    relay.load.wait_accepted(800).await;
+    assert!(relay.settle().await >= 800);
 }
 
 #[tokio::test]
@@ -171,15 +171,15 @@ async fn readers_miss_nothing_when_the_listen_connection_is_cut_repeatedly() {
     let url = db.url_for("subscribe");
     let listening = Proxy::to_database(&url).await;
     let through = listening.url(&url);
-    let stage = Stage::start(db, &through).await;
+    let relay = Relay::start(db, &through).await;
     for round in 1..=8 {
-        stage.load.wait_accepted(100).await;
+        relay.load.wait_accepted(100).await;
         // Wait until both subscribes are connected, so that each cut hits both.
         until(TIMEOUT, "both LISTEN connections", async || listening.connections() >= 2).await;
         listening.cut().await;
         until(TIMEOUT, "new LISTEN connections", async || listening.accepted() >= 2 * (round + 1)).await;
     }
-    assert!(stage.settle().await >= 800);
+    assert!(relay.settle().await >= 800);
 }
 
 #[tokio::test]
@@ -187,13 +187,13 @@ async fn readers_miss_nothing_when_postgresql_restarts() {
     let cluster = Cluster::start(Options::default()).await;
     let db = TestDb::on(&cluster).await;
     let url = db.url_for("subscribe");
-    let stage = Stage::start(db, &url).await;
+    let relay = Relay::start(db, &url).await;
     for mode in [StopMode::Fast, StopMode::Immediate] {
-        stage.load.wait_accepted(250).await;
+        relay.load.wait_accepted(250).await;
         cluster.stop(mode).await;
-        stage.load.wait_failed(24).await;
+        relay.load.wait_failed(24).await;
         cluster.start_again().await;
     }
-    stage.load.wait_accepted(250).await;
-    assert!(stage.settle().await >= 750);
+    relay.load.wait_accepted(250).await;
+    assert!(relay.settle().await >= 750);
 }

@@ -1,6 +1,6 @@
 //! Genuine requests are accepted in every form, and operators see all others.
 
-use crate::full_relay::{FullRelay, KEY};
+use crate::full_relay::{KEY, Relay};
 use crate::relay::{ADMIN, TIMEOUT};
 use hooks_testkit::http::{exchange, get, request};
 use hooks_testkit::sign::{hmac_sha256, now};
@@ -30,7 +30,7 @@ fn mail(key: &str, attachment: usize) -> Vec<u8> {
 
 #[tokio::test]
 async fn mail_with_an_attachment_is_verified_and_filtered() {
-    let relay = FullRelay::start(SOURCES).await;
+    let relay = Relay::start(SOURCES).await;
     relay.push_add("mail", "invoices", &["--where", "subject=Invoice attachment-1=*.pdf"]).await;
     let multipart = [("Content-Type", "multipart/form-data; boundary=xyz")];
     let body = mail(KEY, 2 << 20);
@@ -44,7 +44,7 @@ async fn mail_with_an_attachment_is_verified_and_filtered() {
 
 #[tokio::test]
 async fn basic_source_asks_for_the_password() {
-    let relay = FullRelay::start(SOURCES).await;
+    let relay = Relay::start(SOURCES).await;
     let response = relay.post("basic", &[], b"{}").await;
     assert_eq!((response.status, response.header("www-authenticate")), (401, Some("Basic realm=\"hooks\"")));
     assert_eq!(relay.post("mail", &[], b"{}").await.header("www-authenticate"), None);
@@ -52,7 +52,7 @@ async fn basic_source_asks_for_the_password() {
 
 #[tokio::test]
 async fn doctor_shows_every_rejection_and_unknown_sources() {
-    let relay = FullRelay::start(SOURCES).await;
+    let relay = Relay::start(SOURCES).await;
     let ingest = relay.ingest.address().await;
     assert_eq!(get(ingest, "/ingest/door", &[("X-Api-Key", KEY)]).await.status, 405);
     assert_eq!(relay.post("door", &[], &[b'x'; 2000]).await.status, 413);
@@ -82,7 +82,7 @@ async fn doctor_shows_every_rejection_and_unknown_sources() {
 
 #[tokio::test]
 async fn push_to_its_own_source_ends_after_three_hops() {
-    let relay = FullRelay::start(SOURCES).await;
+    let relay = Relay::start(SOURCES).await;
     relay
         .ctl(&["push", "add", "door", &relay.ingest.url("/ingest/door").await, "--forward-credentials"])
         .await;

@@ -46,7 +46,7 @@ pub const KEYS: &str = "k1:AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8=";
 pub const ADMIN: &str = "hk_admin_of_the_tests_00000000000000000000000";
 
 /// An ingest, an inspector, and a push worker that pushes the events of source `one` to a URL.
-pub struct PushRelay {
+pub struct Relay {
     pub ingest: Service,
     pub inspector: Service,
     pub worker: Service,
@@ -54,7 +54,7 @@ pub struct PushRelay {
     pub config: ConfigFile,
 }
 
-impl PushRelay {
+impl Relay {
     /// `push` is added to the section `push:` of `hooks.yaml`. `add` contains the arguments of `hooksctl push add one`:
     /// the URL and any options.
     pub async fn start(push: &str, add: &[&str], env: &[(&str, &str)]) -> Self {

@@ -3,12 +3,12 @@
 use hooks_testkit::process::Signal;
 use hooks_testkit::until;
 
-use crate::full_relay::FullRelay;
-use crate::relay::{ADMIN, PushRelay, SOURCES, TIMEOUT};
+use crate::full_relay;
+use crate::relay::{ADMIN, Relay, SOURCES, TIMEOUT};
 
 #[tokio::test]
 async fn inspector_and_push_worker_apply_a_changed_configuration_in_place() {
-    let relay = PushRelay::start("drain: 2s", &["http://127.0.0.1:9/"], &[]).await;
+    let relay = Relay::start("drain: 2s", &["http://127.0.0.1:9/"], &[]).await;
     let hash = "select count(distinct config_hash) from service_instances where service in ('inspector', 'push-worker')";
     for service in [&relay.inspector, &relay.worker] {
         let address = service.address().await;
@@ -33,7 +33,7 @@ async fn inspector_and_push_worker_apply_a_changed_configuration_in_place() {
 /// A restart stops the running service first, so an error that only the start finds would end the process.
 #[tokio::test]
 async fn reload_with_an_unusable_url_leaves_the_service_running() {
-    let relay = PushRelay::start("drain: 2s", &["http://127.0.0.1:9/"], &[]).await;
+    let relay = Relay::start("drain: 2s", &["http://127.0.0.1:9/"], &[]).await;
     for (service, setting, key) in [
         (&relay.inspector, "listen_database_url: nonsense", "listen_database_url"),
         (&relay.worker, "listen_database_url: nonsense", "listen_database_url"),
@@ -48,7 +48,7 @@ async fn reload_with_an_unusable_url_leaves_the_service_running() {
 
 #[tokio::test]
 async fn inspector_restarts_only_for_settings_of_its_connections() {
-    let relay = FullRelay::start("  one: {verifier: github, secret: KEY}").await;
+    let relay = full_relay::Relay::start("  one: {verifier: github, secret: KEY}").await;
     let reload = async |yaml: &str, line: &str| {
         relay.config.rewrite(yaml);
         relay.inspector.signal(Signal::Hup);

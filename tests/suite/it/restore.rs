@@ -1,6 +1,6 @@
 //! No number is used twice after a restore, and nobody takes the gap for events.
 
-use crate::full_relay::FullRelay;
+use crate::full_relay::Relay;
 use crate::relay::{ADMIN, TIMEOUT};
 
 const OLD: &str = "  old: {verifier: generic_api_key, secret: KEY}\n";
@@ -8,7 +8,7 @@ const BOTH: &str =
     "  old: {verifier: generic_api_key, secret: KEY}\n  new: {verifier: generic_api_key, secret: KEY}\n";
 
 /// Puts the log back to the first event of `old`, and does what the guide says.
-async fn restore(relay: FullRelay) -> FullRelay {
+async fn restore(relay: Relay) -> Relay {
     relay.stop().await;
     let backup = "delete from events where sequence > 1 or source <> 'old'; delete from event_days where source <> 'old';
         delete from source_heads where source = 'new'; update source_heads set last_sequence = 1 where source = 'old';
@@ -21,7 +21,7 @@ async fn restore(relay: FullRelay) -> FullRelay {
 
 #[tokio::test]
 async fn numbers_keep_rising_when_one_backup_is_restored_twice() {
-    let relay = FullRelay::start(OLD).await;
+    let relay = Relay::start(OLD).await;
     assert_eq!(relay.store("old", &[], b"{}").await, 1);
     relay.push_add("old", "shop", &["--since", "0"]).await;
     relay.wait_for("select count(*) from deliveries where state = 'delivered'", "1").await;
@@ -76,7 +76,7 @@ async fn numbers_keep_rising_when_one_backup_is_restored_twice() {
 /// The head stays the same here, as after a promotion that nobody noticed before the numbers were raised.
 #[tokio::test]
 async fn caches_forget_the_events_that_the_log_has_lost() {
-    let relay = FullRelay::start(OLD).await;
+    let relay = Relay::start(OLD).await;
     relay.push_add("old", "first", &["--where", "n?"]).await;
     let mut connected = relay.listen(ADMIN, "old").await;
     for body in [r#"{"n": 1}"#, r#"{"n": 2}"#] {
@@ -102,7 +102,7 @@ async fn caches_forget_the_events_that_the_log_has_lost() {
 
 #[tokio::test]
 async fn doctor_reports_a_source_whose_time_is_in_the_future() {
-    let relay = FullRelay::start(OLD).await;
+    let relay = Relay::start(OLD).await;
     relay
         .db
         .execute(

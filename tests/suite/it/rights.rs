@@ -1,6 +1,6 @@
 //! Rights are checked when they are used, by the same rules in every service.
 
-use crate::full_relay::FullRelay;
+use crate::full_relay::Relay;
 use crate::relay::{ADMIN, TIMEOUT};
 use hooks_testkit::http::{exchange, get, request};
 use serde_json::{Value, json};
@@ -12,7 +12,7 @@ const SOURCES: &str = "
   shop: {verifier: publish}
 ";
 
-async fn create(relay: &FullRelay, token: &str, path: &str, kind: &str, scope: &str) -> Value {
+async fn create(relay: &Relay, token: &str, path: &str, kind: &str, scope: &str) -> Value {
     let made = relay.call(token, "POST", path, json!({"name": kind, "kind": kind, "scopes": [scope]})).await;
     assert_eq!(made.status, 201, "{}", made.text());
     made.json()
@@ -22,12 +22,12 @@ fn text(token: &Value) -> &str {
     token["plaintext"].as_str().expect("a token")
 }
 
-async fn reads(relay: &FullRelay, token: &str, source: &str) -> u16 {
+async fn reads(relay: &Relay, token: &str, source: &str) -> u16 {
     let path = format!("/subscribe/{source}/events");
     get(relay.subscribe.address().await, &path, &[("Authorization", &format!("Bearer {token}"))]).await.status
 }
 
-async fn publishes(relay: &FullRelay, token: &str) -> u16 {
+async fn publishes(relay: &Relay, token: &str) -> u16 {
     let (bearer, body) = (format!("Bearer {token}"), br#"{"type": "a", "data": 1}"#);
     exchange(
         relay.ingest.address().await,
@@ -39,7 +39,7 @@ async fn publishes(relay: &FullRelay, token: &str) -> u16 {
 
 #[tokio::test]
 async fn tokens_streams_and_invites_end_with_the_rights_of_their_creator() {
-    let relay = FullRelay::start(SOURCES).await;
+    let relay = Relay::start(SOURCES).await;
     relay.user("grace", "admin", &[]).await;
     let (ada, login) = relay.user("ada", "admin", &[]).await;
     let listener = create(&relay, &login, "/api/me/tokens", "listener", "one").await;
@@ -77,7 +77,7 @@ async fn tokens_streams_and_invites_end_with_the_rights_of_their_creator() {
 
 #[tokio::test]
 async fn subscribe_and_the_inspector_show_a_token_the_same_sources() {
-    let relay = FullRelay::start(SOURCES).await;
+    let relay = Relay::start(SOURCES).await;
     let (ada, member) = relay.user("ada", "member", &["one", "two"]).await;
     let narrow = create(&relay, ADMIN, "/api/tokens", "pat", "two").await;
     let (mut lost, mut kept) = (relay.listen(&member, "two").await, relay.listen(&member, "one").await);
@@ -103,7 +103,7 @@ async fn subscribe_and_the_inspector_show_a_token_the_same_sources() {
 
 #[tokio::test]
 async fn nothing_outlives_the_token_that_created_it() {
-    let relay = FullRelay::start(SOURCES).await;
+    let relay = Relay::start(SOURCES).await;
     let (_, login) = relay.user("ada", "admin", &[]).await;
     let short = json!({"name": "short", "kind": "pat", "scopes": ["admin"], "expires_in_seconds": 600});
     let short = relay.call(&login, "POST", "/api/me/tokens", short).await.json();
@@ -119,7 +119,7 @@ async fn nothing_outlives_the_token_that_created_it() {
 
 #[tokio::test]
 async fn one_login_serves_subscribe_and_the_inspector() {
-    let relay = FullRelay::start(SOURCES).await;
+    let relay = Relay::start(SOURCES).await;
     let (_, login) = relay.user("ada", "member", &["one"]).await;
     let folder = relay.config.dir().join("hooks");
     std::fs::create_dir(&folder).expect("a folder");
@@ -143,7 +143,7 @@ async fn one_login_serves_subscribe_and_the_inspector() {
 
 #[tokio::test]
 async fn tokens_in_the_database_are_audited_and_all_are_listed() {
-    let relay = FullRelay::start(SOURCES).await;
+    let relay = Relay::start(SOURCES).await;
     let made = relay.ctl_on_database(&["token", "create", "--scope", "one", "--json"]).await.expect_success();
     let made: Value = serde_json::from_str(&made.stdout).expect("JSON");
     let id = made["id"].as_str().expect("an id");

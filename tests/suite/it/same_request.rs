@@ -1,7 +1,7 @@
 //! Push, the preview of a script and `replay --to` build the same request, apart from the headers that
 //! `shared/docs/reference/forward.md` lists. hooksctl runs in an empty folder.
 
-use crate::full_relay::{FullRelay, KEY};
+use crate::full_relay::{KEY, Relay};
 use crate::relay::{ADMIN, TIMEOUT};
 use hooks_testkit::process::Output;
 use hooks_testkit::receiver::Request;
@@ -15,7 +15,7 @@ const ONLY_IN_PUSH: [&str; 4] = ["X-Hooks-Push-Id", "X-Hooks-Attempt", "X-Hooks-
 const ONLY_IN_REPLAY: [&str; 1] = ["X-Hooks-Replay"];
 /// They depend on the time of sending.
 const TIMED: [&str; 2] = ["webhook-timestamp", "webhook-signature"];
-/// [`FullRelay::store`] adds this header. For the source `entry`, it is a copy of the credential.
+/// [`Relay::store`] adds this header. For the source `entry`, it is a copy of the credential.
 const COPY: &str = "X-Api-Key";
 /// The beginnings of the names that no preview shows: credentials, and what is added after the script.
 const NOT_IN_PREVIEW: [&str; 7] =
@@ -56,13 +56,13 @@ fn cases() -> Vec<Case> {
     ]
 }
 
-async fn start() -> FullRelay {
+async fn start() -> Relay {
     let entry = "  entry: {verifier: {type: token, from: 'header:X-Entry'}, secret: KEY}";
-    FullRelay::start(&format!("{entry}\n  svix: {{verifier: svix, secret: {SVIX_SECRET}}}")).await
+    Relay::start(&format!("{entry}\n  svix: {{verifier: svix, secret: {SVIX_SECRET}}}")).await
 }
 
 /// Returns the name of the new event.
-async fn store(relay: &FullRelay, source: &str, id: &str) -> String {
+async fn store(relay: &Relay, source: &str, id: &str) -> String {
     let own = match source {
         "svix" => sign::svix(SVIX_SECRET, id, sign::now(), BODY),
         _ => vec![("X-Entry".into(), KEY.into())],
@@ -78,7 +78,7 @@ async fn store(relay: &FullRelay, source: &str, id: &str) -> String {
     format!("{source}/{}", relay.store(&format!("{source}/eu?x=%2F"), &headers, BODY).await)
 }
 
-async fn in_empty_folder(relay: &FullRelay, args: &[&str]) -> Output {
+async fn in_empty_folder(relay: &Relay, args: &[&str]) -> Output {
     relay.ctl_with(args, &[("HOOKS_CONFIG", "hooks.yaml")]).await.expect_success()
 }
 
@@ -100,7 +100,7 @@ struct Requests {
     secret: String,
 }
 
-async fn send(relay: &FullRelay, source: &str, name: &str, case: &Case) -> Requests {
+async fn send(relay: &Relay, source: &str, name: &str, case: &Case) -> Requests {
     let file = case.script.map(|script| relay.config.add_file("script.js", script).display().to_string());
     let mut options = case.options.to_vec();
     options.extend(file.iter().flat_map(|file| ["--transform", file]));

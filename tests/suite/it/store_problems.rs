@@ -1,6 +1,6 @@
 //! `hooksctl doctor` and the overview say why ingest cannot store events, although the database accepts no writes.
 
-use crate::full_relay::FullRelay;
+use crate::full_relay::Relay;
 use crate::relay::{ADMIN, TIMEOUT};
 use hooks_testkit::db::TestDb;
 use hooks_testkit::pg::{Cluster, Options};
@@ -15,7 +15,7 @@ async fn assert_reported(cause: &[&str], cure: &[&str], sends: bool, problem: &s
     // The URL has a second host, which is down.
     let hosts = format!("{},127.0.0.1:{}", cluster.address(), port::free());
     let route = |url: &str| url.replace(&cluster.address().to_string(), &hosts);
-    let relay = FullRelay::start_on(TestDb::on(&cluster).await, sources, &route).await;
+    let relay = Relay::start_on(TestDb::on(&cluster).await, sources, &route).await;
     let admin = relay.db.client().await;
     admin.batch_execute("set default_transaction_read_only = off").await.expect("set");
     for statement in cause {

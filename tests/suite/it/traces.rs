@@ -12,19 +12,19 @@ use opentelemetry_proto::tonic::collector::trace::v1::ExportTraceServiceRequest;
 use opentelemetry_proto::tonic::common::v1::any_value::Value;
 use prost::Message;
 
-use crate::relay::{KEYS, PushRelay, SOURCES, TIMEOUT, signed};
+use crate::relay::{KEYS, Relay, SOURCES, TIMEOUT, signed};
 
 const SAMPLED: &str = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01";
 const UNSAMPLED: &str = "00-1bf7651916cd43dd8448eb211c80319c-b7ad6b7169203331-00";
 
 /// A relay that pushes the events of source `one` and sends spans to a collector.
-struct Traced(PushRelay);
+struct Traced(Relay);
 
 impl Traced {
     async fn start(receiver: &Receiver, collector: &str) -> Self {
         let push = "retry: {schedule: [100ms, 100ms, 100ms, 100ms, 100ms, 100ms, 100ms, 100ms]}";
         let env = [("OTEL_EXPORTER_OTLP_ENDPOINT", collector), ("OTEL_BSP_SCHEDULE_DELAY", "50")];
-        Self(PushRelay::start(push, &[&receiver.url("/hook")], &env).await)
+        Self(Relay::start(push, &[&receiver.url("/hook")], &env).await)
     }
 
     async fn send(&self, id: &str, more: &[(&str, &str)]) -> u16 {

@@ -4,7 +4,7 @@ use hooks_testkit::http::get;
 use hooks_testkit::process::run;
 use hooks_testkit::receiver::Receiver;
 
-use crate::relay::{PushRelay, TIMEOUT, listen, make_token, signed, start};
+use crate::relay::{Relay, TIMEOUT, listen, make_token, signed, start};
 
 /// The `Accept` header that Prometheus sends.
 const OPEN_METRICS_FIRST: &str =
@@ -13,7 +13,7 @@ const OPEN_METRICS_FIRST: &str =
 #[tokio::test]
 async fn promtool_accepts_the_metrics_of_every_service() {
     let receiver = Receiver::start().await;
-    let relay = PushRelay::start("", &[&receiver.url("/hook")], &[]).await;
+    let relay = Relay::start("", &[&receiver.url("/hook")], &[]).await;
     make_token(&relay.db).await;
     let subscribe = start("subscribe", &relay.config, &relay.db.url_for("subscribe")).await;
     // Metrics with labels appear only after they have counted something, so send an event first.

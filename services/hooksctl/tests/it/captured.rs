@@ -19,14 +19,14 @@ const NEW: &str = "k2:ICEiIyQlJicoKSorLC0uLzAxMjM0NTY3ODk6Ozw9Pj8=";
 const FIRST: &str = "the-first-secret-handed-over";
 const SECOND: &str = "the-second-secret-handed-over";
 
-struct Stage {
+struct Relay {
     db: TestDb,
     _config: ConfigFile,
     _ingest: Service,
     address: SocketAddr,
 }
 
-impl Stage {
+impl Relay {
     async fn start() -> Self {
         let db = TestDb::create().await;
         let config = ConfigFile::write("sources:\n  task: {verifier: asana}\n  page: {verifier: notion}\n");
@@ -68,91 +68,91 @@ fn assert_kept_quiet(output: &Output, secret: &str) {
 
 #[tokio::test]
 async fn captured_secret_is_shown_once() {
-    let stage = Stage::start().await;
-    assert_says(&stage.ctl(OLD, &["sources", "show-secret", "page"]).await, 3, &["`page`", "hooks.yaml"]);
+    let relay = Relay::start().await;
+    assert_says(&relay.ctl(OLD, &["sources", "show-secret", "page"]).await, 3, &["`page`", "hooks.yaml"]);
     let token = br#"{"verification_token":"secret_of_the_notion_page"}"#;
-    assert_eq!(stage.post("page", &[], token).await.status, 200);
-    assert_eq!(stage.hand_over(FIRST).await, 204);
+    assert_eq!(relay.post("page", &[], token).await.status, 200);
+    assert_eq!(relay.hand_over(FIRST).await, 204);
     // A secret that cannot be decrypted does not count as shown.
     let show = &["sources", "show-secret", "task"];
-    assert_says(&stage.ctl(NEW, show).await, 1, &["`k1`", "HOOKS_SECRET_KEYS"]);
-    assert_says(&stage.ctl("", show).await, 2, &["HOOKS_SECRET_KEYS"]);
-    assert_eq!(stage.audited("source.show_secret").await, 0);
-    let shown = stage.ctl(OLD, show).await.expect_success();
+    assert_says(&relay.ctl(NEW, show).await, 1, &["`k1`", "HOOKS_SECRET_KEYS"]);
+    assert_says(&relay.ctl("", show).await, 2, &["HOOKS_SECRET_KEYS"]);
+    assert_eq!(relay.audited("source.show_secret").await, 0);
+    let shown = relay.ctl(OLD, show).await.expect_success();
     assert_eq!(shown.stdout, format!("{FIRST}\n"));
     assert!(!shown.stderr.contains(FIRST));
-    let again = stage.ctl(OLD, show).await;
+    let again = relay.ctl(OLD, show).await;
     assert_says(&again, 4, &["only once", "renew-secret task"]);
     assert_kept_quiet(&again, FIRST);
-    assert_eq!(stage.audited("source.show_secret").await, 1);
-    let page = stage.ctl(OLD, &["sources", "show-secret", "page", "--json"]).await.expect_success();
+    assert_eq!(relay.audited("source.show_secret").await, 1);
+    let page = relay.ctl(OLD, &["sources", "show-secret", "page", "--json"]).await.expect_success();
     let page: Value = serde_json::from_str(&page.stdout).expect("JSON");
     assert_eq!(page["secret"], json!("secret_of_the_notion_page"));
 }
 
 #[tokio::test]
 async fn captured_secret_is_replaced_once_if_an_operator_allows_it() {
-    let stage = Stage::start().await;
+    let relay = Relay::start().await;
     let renew = &["sources", "renew-secret", "task"];
-    assert_says(&stage.ctl(OLD, renew).await, 3, &["`task`"]);
-    assert_eq!(stage.hand_over(FIRST).await, 204);
-    assert_eq!(stage.hand_over(SECOND).await, 401);
-    stage.ctl(OLD, renew).await.expect_success();
+    assert_says(&relay.ctl(OLD, renew).await, 3, &["`task`"]);
+    assert_eq!(relay.hand_over(FIRST).await, 204);
+    assert_eq!(relay.hand_over(SECOND).await, 401);
+    relay.ctl(OLD, renew).await.expect_success();
     let minutes =
         "select extract(epoch from renewable_until - clock_timestamp())::float8 / 60 from captured_secrets";
-    let minutes: f64 = stage.db.query_one(minutes, &[]).await.get(0);
+    let minutes: f64 = relay.db.query_one(minutes, &[]).await.get(0);
     assert!((9.0..=10.0).contains(&minutes), "{minutes}");
-    assert_eq!(stage.signed_by(FIRST, b"{\"n\":1}").await, 200);
-    until(TIMEOUT, "the second secret to be taken", async || match stage.hand_over(SECOND).await {
+    assert_eq!(relay.signed_by(FIRST, b"{\"n\":1}").await, 200);
+    until(TIMEOUT, "the second secret to be taken", async || match relay.hand_over(SECOND).await {
         204 => Ok(()),
         status => Err(status),
     })
     .await;
-    assert_eq!(stage.signed_by(SECOND, b"{\"n\":2}").await, 200);
-    assert_eq!(stage.signed_by(FIRST, b"{\"n\":3}").await, 401);
-    assert_eq!(stage.hand_over("of-an-attacker").await, 401);
-    assert_eq!(stage.signed_by(SECOND, b"{\"n\":4}").await, 200);
-    assert_eq!(stage.audited("source.renew_secret").await, 1);
+    assert_eq!(relay.signed_by(SECOND, b"{\"n\":2}").await, 200);
+    assert_eq!(relay.signed_by(FIRST, b"{\"n\":3}").await, 401);
+    assert_eq!(relay.hand_over("of-an-attacker").await, 401);
+    assert_eq!(relay.signed_by(SECOND, b"{\"n\":4}").await, 200);
+    assert_eq!(relay.audited("source.renew_secret").await, 1);
     // The permission expires.
-    stage.ctl(OLD, renew).await.expect_success();
+    relay.ctl(OLD, renew).await.expect_success();
     let past = "update captured_secrets set renewable_until = clock_timestamp() - interval '1 second'";
-    stage.db.execute(past, &[]).await;
-    assert_eq!(stage.hand_over("of-an-attacker").await, 401);
-    assert_eq!(stage.signed_by(SECOND, b"{\"n\":5}").await, 200);
+    relay.db.execute(past, &[]).await;
+    assert_eq!(relay.hand_over("of-an-attacker").await, 401);
+    assert_eq!(relay.signed_by(SECOND, b"{\"n\":5}").await, 200);
 }
 
 #[tokio::test]
 async fn captured_secrets_are_encrypted_with_a_new_key() {
-    let stage = Stage::start().await;
-    assert_eq!(stage.hand_over(FIRST).await, 204);
-    let reencrypt = async |keys: &str| stage.ctl(keys, &["secrets", "reencrypt"]).await;
+    let relay = Relay::start().await;
+    assert_eq!(relay.hand_over(FIRST).await, 204);
+    let reencrypt = async |keys: &str| relay.ctl(keys, &["secrets", "reencrypt"]).await;
     assert_says(&reencrypt(NEW).await, 1, &["cannot be read", "HOOKS_SECRET_KEYS"]);
     assert_says(&reencrypt(&format!("{NEW},{OLD}")).await, 0, &["1 encrypted again"]);
     assert_says(&reencrypt(NEW).await, 0, &["0 encrypted again"]);
-    let shown = stage.ctl(NEW, &["sources", "show-secret", "task"]).await.expect_success();
+    let shown = relay.ctl(NEW, &["sources", "show-secret", "task"]).await.expect_success();
     assert_eq!(shown.stdout, format!("{FIRST}\n"));
 }
 
 #[tokio::test]
 async fn secrets_of_managed_sources_are_encrypted_with_a_new_key() {
-    let stage = Stage::start().await;
+    let relay = Relay::start().await;
     let keys = |text: &str| Keyring::parse(&text.into()).expect("a key");
     let binding = Binding::new("shop", r#""meta""#);
-    stage.db.execute(r#"insert into sources (name, verifier) values ('shop', '"meta"')"#, &[]).await;
+    relay.db.execute(r#"insert into sources (name, verifier) values ('shop', '"meta"')"#, &[]).await;
     let stored = [
         (SecretField::Secret, "select add_source_secret('shop', $1, 3600)", "signing[2]"),
         (SecretField::Secret, "select add_source_secret('shop', $1, 3600)", "signing[1]"),
         (SecretField::VerifyToken, "select set_verify_token('shop', $1)", "verify_token"),
     ];
     for (field, sql, column) in stored {
-        stage.db.execute(sql, &[&binding.seal(&keys(OLD), field, &column.into())]).await;
+        relay.db.execute(sql, &[&binding.seal(&keys(OLD), field, &column.into())]).await;
     }
-    let reencrypt = async |keys: &str| stage.ctl(keys, &["secrets", "reencrypt"]).await;
+    let reencrypt = async |keys: &str| relay.ctl(keys, &["secrets", "reencrypt"]).await;
     assert_says(&reencrypt(NEW).await, 1, &["source shop cannot be read", "HOOKS_SECRET_KEYS"]);
     assert_says(&reencrypt(&format!("{NEW},{OLD}")).await, 0, &["1 encrypted again"]);
     for (field, _, column) in stored {
         let sql = format!("select {column} from source_secrets where source = 'shop'");
-        let sealed: Vec<u8> = stage.db.query_one(&sql, &[]).await.get(0);
+        let sealed: Vec<u8> = relay.db.query_one(&sql, &[]).await.get(0);
         assert_eq!(binding.open(&keys(NEW), field, &sealed).expect("the new key").expose_secret(), column);
     }
 }

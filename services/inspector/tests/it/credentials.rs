@@ -16,7 +16,7 @@ const ALL: &str = "/api/push-subscriptions";
 const SCRIPT: &str = "function handler(webhook) { /* script-marker */ return webhook; }";
 
 /// The inspector as a process, so that it runs scripts and has a log, and an administrator's token.
-struct Rig {
+struct Relay {
     app: TestApp,
     inspector: Service,
     key: String,
@@ -24,7 +24,7 @@ struct Rig {
     _config: ConfigFile,
 }
 
-impl Rig {
+impl Relay {
     async fn start() -> Self {
         let mut app = TestApp::open().await;
         app.store("alpha", "1 hour", &[Stored::default()]).await;
@@ -111,8 +111,8 @@ fn reveals(text: &str, value: &str) -> bool {
 
 #[tokio::test]
 async fn secrets_appear_in_no_response_page_log_or_table() {
-    let rig = Rig::start().await;
-    let (app, (cert, key)) = (&rig.app, identity());
+    let relay = Relay::start().await;
+    let (app, (cert, key)) = (&relay.app, identity());
     let ada = app.user("admin", "ada@example.com", &[]).await;
     let member = app.user("member", "mem@example.com", &["alpha"]).await;
     app.store("alpha", "1 minute", &[Stored { body: b"plain-body", ..Stored::default() }]).await;
@@ -122,7 +122,7 @@ async fn secrets_appear_in_no_response_page_log_or_table() {
     }));
     let headers = [("Content-Type", "application/json"), ("Idempotency-Key", "once")];
     let create =
-        async || app.send(As::Token(&rig.token), "POST", ALL, &headers, body.to_string().as_bytes()).await;
+        async || app.send(As::Token(&relay.token), "POST", ALL, &headers, body.to_string().as_bytes()).await;
     let (created, repeated) = (create().await, create().await);
     assert_eq!((created.status, created.text()), (201, repeated.text()));
     let shown = created.json();
@@ -135,9 +135,9 @@ async fn secrets_appear_in_no_response_page_log_or_table() {
     let id = shown["id"].as_str().expect("an id");
     let path = format!("{ALL}/{id}");
     let change = json!({"basic_auth": null, "oauth2": oauth2("https://127.0.0.1:8/token", "hunter2-client")});
-    let changed = rig.call("PATCH", &path, change).await;
+    let changed = relay.call("PATCH", &path, change).await;
     assert_eq!(changed.json()["oauth2"]["client_secret"], "***");
-    let rotated = rig.call("POST", &format!("{path}/rotate-secret"), json!({})).await;
+    let rotated = relay.call("POST", &format!("{path}/rotate-secret"), json!({})).await;
     assert_eq!(rotated.json()["headers"], shown["headers"]);
     let mut responses = [created, changed, rotated].map(|response| response.text()).concat();
     for page in [ALL, &path, "/", "/push", &format!("/push/{id}"), "/audit", "/api/audit"] {
@@ -159,7 +159,7 @@ async fn secrets_appear_in_no_response_page_log_or_table() {
     assert_eq!(audited.get::<_, &str>(0), r#"{"oauth2": "***", "basic_auth": null}"#);
 
     tables += &dump(&app.db).await;
-    let logs = rig.inspector.logs();
+    let logs = relay.inspector.logs();
     // The search finds values that are not encrypted, also in hex.
     assert!(reveals(&tables, "plain-body") && !tables.contains("plain-body"));
     assert!([&tables, &logs, &responses].iter().all(|text| reveals(text, "plain-name")));
@@ -176,13 +176,13 @@ async fn secrets_appear_in_no_response_page_log_or_table() {
 
 #[tokio::test]
 async fn mask_keeps_a_secret_unless_it_would_go_to_a_new_origin() {
-    let rig = Rig::start().await;
+    let relay = Relay::start().await;
     let token_url = "https://127.0.0.1:8/token";
     let path =
-        rig.create(json!({"headers": {"X-Key": "hunter2"}, "oauth2": oauth2(token_url, "hunter2")})).await;
+        relay.create(json!({"headers": {"X-Key": "hunter2"}, "oauth2": oauth2(token_url, "hunter2")})).await;
     let kept = json!({"url": format!("{URL}/2"), "headers": {"x-key": "***", "B": "b"}, "oauth2": oauth2(token_url, "***")});
-    assert_eq!(rig.patch(&path, kept).await, json!(["headers", "url"]));
-    let stored = rig.stored(&rig.key).await;
+    assert_eq!(relay.patch(&path, kept).await, json!(["headers", "url"]));
+    let stored = relay.stored(&relay.key).await;
     assert_eq!(stored["headers"], json!({"B": "b", "x-key": "hunter2"}));
     assert_eq!(stored["oauth2"]["client_secret"], "hunter2");
     let moved = "https://127.0.0.1:7/in";
@@ -195,35 +195,35 @@ async fn mask_keeps_a_secret_unless_it_would_go_to_a_new_origin() {
         (json!({"oauth2": oauth2(moved, "***")}), ["oauth2.client_secret", "`token_url`", "new origin"]),
         (json!({"headers": {"C": "***"}}), ["headers.C", "***", "none is stored"]),
     ] {
-        assert_rejected(&rig.call("PATCH", &path, changes).await, 400, &parts);
+        assert_rejected(&relay.call("PATCH", &path, changes).await, 400, &parts);
     }
     // The database also rejects a new URL with the same credentials.
-    let client = rig.app.db.client_for("inspector").await;
+    let client = relay.app.db.client_for("inspector").await;
     let error = client.execute("update hooks_relay.push_subscriptions set url = $1", &[&moved]).await;
     assert!(format!("{error:?}").contains("has encrypted settings"), "{error:?}");
-    assert_eq!(rig.stored(&rig.key).await, stored);
-    rig.patch(&path, json!({"url": moved, "headers": {"X-Key": "new"}, "oauth2": null})).await;
-    assert_eq!(rig.stored(&rig.key).await["headers"], json!({"X-Key": "new"}));
+    assert_eq!(relay.stored(&relay.key).await, stored);
+    relay.patch(&path, json!({"url": moved, "headers": {"X-Key": "new"}, "oauth2": null})).await;
+    assert_eq!(relay.stored(&relay.key).await["headers"], json!({"X-Key": "new"}));
 }
 
 #[tokio::test]
 async fn dry_run_compares_secrets_and_saves_nothing() {
-    let rig = Rig::start().await;
-    let path = rig.create(json!({"headers": {"X-Key": "hunter2"}})).await + "?dry_run=1";
+    let relay = Relay::start().await;
+    let path = relay.create(json!({"headers": {"X-Key": "hunter2"}})).await + "?dry_run=1";
     let state = "select concat(s, (select count(*) from audit)) from push_subscriptions s";
-    let before: String = rig.app.db.query_one(state, &[]).await.get(0);
+    let before: String = relay.app.db.query_one(state, &[]).await.get(0);
     let same = json!({"url": URL, "headers": {"X-Key": "hunter2"}, "tls": {}, "transform": null});
-    assert_eq!(rig.patch(&path, same).await, json!([]));
+    assert_eq!(relay.patch(&path, same).await, json!([]));
     let other = json!({"headers": {"X-Key": "other"}, "where": "type=a", "preserve_path": true});
-    assert_eq!(rig.patch(&path, other).await, json!(["headers", "preserve_path", "where"]));
-    assert_rejected(&rig.call("PATCH", &path, json!({"transform": "("})).await, 400, &["transform"]);
-    assert_eq!(rig.app.db.query_one(state, &[]).await.get::<_, String>(0), before);
+    assert_eq!(relay.patch(&path, other).await, json!(["headers", "preserve_path", "where"]));
+    assert_rejected(&relay.call("PATCH", &path, json!({"transform": "("})).await, 400, &["transform"]);
+    assert_eq!(relay.app.db.query_one(state, &[]).await.get::<_, String>(0), before);
 }
 
 #[tokio::test]
 async fn invalid_settings_are_rejected_when_created_and_when_edited() {
-    let rig = Rig::start().await;
-    let path = rig.create(json!({})).await;
+    let relay = Relay::start().await;
+    let path = relay.create(json!({})).await;
     let ((cert, _), (_, other_key)) = (identity(), identity());
     for (settings, part) in [
         (json!({"url": "https://u:hunter2@example.com/"}), "--basic-auth"),
@@ -238,51 +238,51 @@ async fn invalid_settings_are_rejected_when_created_and_when_edited() {
         (json!({"transform": "const a = 1;"}), "handler"),
         (json!({"transform": " ".repeat(65_537)}), "64 KiB"),
     ] {
-        assert_rejected(&rig.call("POST", ALL, new(settings.clone())).await, 400, &[part]);
-        assert_rejected(&rig.call("PATCH", &path, settings).await, 400, &[part]);
+        assert_rejected(&relay.call("POST", ALL, new(settings.clone())).await, 400, &[part]);
+        assert_rejected(&relay.call("PATCH", &path, settings).await, 400, &[part]);
     }
 }
 
 #[tokio::test]
 async fn deleted_subscription_keeps_no_credentials() {
-    let rig = Rig::start().await;
-    let path = rig.create(json!({"headers": {"X-Key": "hunter2"}})).await;
-    assert_eq!(rig.call("DELETE", &path, Value::Null).await.status, 204);
+    let relay = Relay::start().await;
+    let path = relay.create(json!({"headers": {"X-Key": "hunter2"}})).await;
+    assert_eq!(relay.call("DELETE", &path, Value::Null).await.status, 204);
     let left =
-        rig.app.db.query("select from push_subscriptions where encrypted_settings is not null", &[]).await;
+        relay.app.db.query("select from push_subscriptions where encrypted_settings is not null", &[]).await;
     assert!(left.is_empty());
 }
 
 #[tokio::test]
 async fn settings_that_cannot_be_decrypted_hide_nothing_and_can_be_replaced() {
-    let rig = Rig::start().await;
-    let broken = rig.create(json!({"name": "a", "headers": {"A": "a"}, "transform": SCRIPT})).await;
-    rig.create(json!({"name": "b", "headers": {"B": "b"}})).await;
+    let relay = Relay::start().await;
+    let broken = relay.create(json!({"name": "a", "headers": {"A": "a"}, "transform": SCRIPT})).await;
+    relay.create(json!({"name": "b", "headers": {"B": "b"}})).await;
     let copy = "update push_subscriptions
         set encrypted_settings = (select encrypted_settings from push_subscriptions where name = 'b')";
-    rig.app.db.execute(copy, &[]).await;
-    let listed = rig.call("GET", ALL, Value::Null).await.json();
+    relay.app.db.execute(copy, &[]).await;
+    let listed = relay.call("GET", ALL, Value::Null).await.json();
     let headers: Vec<_> =
         listed["items"].as_array().expect("a list").iter().map(|one| &one["headers"]).collect();
     assert_eq!(headers, [&Value::Null, &json!({"B": "***"})]);
-    assert!(rig.call("GET", &broken, Value::Null).await.text().contains("cannot decrypt"));
+    assert!(relay.call("GET", &broken, Value::Null).await.text().contains("cannot decrypt"));
     assert_rejected(
-        &rig.call("PATCH", &broken, json!({"headers": null})).await,
+        &relay.call("PATCH", &broken, json!({"headers": null})).await,
         409,
         &["headers, transform"],
     );
-    let replaced = rig.patch(&broken, json!({"headers": {"A": "new"}, "transform": null})).await;
+    let replaced = relay.patch(&broken, json!({"headers": {"A": "new"}, "transform": null})).await;
     assert_eq!(replaced, json!(["headers", "transform"]));
-    assert_eq!(rig.call("GET", &broken, Value::Null).await.json()["headers"], json!({"A": "***"}));
+    assert_eq!(relay.call("GET", &broken, Value::Null).await.json()["headers"], json!({"A": "***"}));
 }
 
 #[tokio::test]
 async fn reencrypt_covers_the_settings() {
-    let rig = Rig::start().await;
-    rig.create(json!({"headers": {"X-Key": "hunter2"}})).await;
+    let relay = Relay::start().await;
+    relay.create(json!({"headers": {"X-Key": "hunter2"}})).await;
     let new_key = Keyring::mint("k2").expose_secret().to_owned();
-    let (url, both) = (rig.app.db.url(), format!("{new_key},{}", rig.key));
+    let (url, both) = (relay.app.db.url(), format!("{new_key},{}", relay.key));
     let env = [("HOOKS_DATABASE_URL", url.as_str()), ("HOOKS_SECRET_KEYS", &both)];
     run("hooksctl", &["secrets", "reencrypt"], &env, b"").await.expect_success();
-    assert_eq!(rig.stored(&new_key).await["headers"], json!({"X-Key": "hunter2"}));
+    assert_eq!(relay.stored(&new_key).await["headers"], json!({"X-Key": "hunter2"}));
 }

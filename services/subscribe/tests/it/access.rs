@@ -1,6 +1,6 @@
 //! Access control: accepted tokens, and the status and text of each rejection.
 
-use crate::support::{NewEvent, Relay, Setup, TIMEOUT, listen_with, mint, sequences};
+use crate::support::{NewEvent, Setup, TIMEOUT, TestApp, listen_with, mint, sequences};
 use hooks_core::service::Running as _;
 use hooks_testkit::http::{Body, RawConnection, exchange, request};
 use hooks_testkit::until;
@@ -64,7 +64,7 @@ async fn only_tokens_that_may_read_the_source_are_accepted() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn larger_cursor_wins_and_invalid_ones_are_rejected_after_the_token_check() {
-    let relay = Relay::start().await;
+    let relay = TestApp::start().await;
     for _ in 0..5 {
         relay.writer.append_quietly(&NewEvent::fresh()).await;
     }
@@ -104,7 +104,7 @@ async fn larger_cursor_wins_and_invalid_ones_are_rejected_after_the_token_check(
 /// An `EventSource` repeats its URL, `since=latest` included, at every reconnect.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_reconnect_with_since_latest_misses_nothing() {
-    let relay = Relay::start().await;
+    let relay = TestApp::start().await;
     let path = "/subscribe/render?since=latest";
     relay.writer.append_quietly(&NewEvent::fresh()).await;
     let mut stream = relay.listen(path).await;
@@ -120,7 +120,7 @@ async fn a_reconnect_with_since_latest_misses_nothing() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn other_methods_get_405_even_without_a_token() {
-    let relay = Relay::start().await;
+    let relay = TestApp::start().await;
     for method in ["POST", "PUT", "DELETE", "OPTIONS", "PATCH"] {
         for path in ["/subscribe/render", "/subscribe/nowhere", "/subscribe/render/events/1/body"] {
             let response = exchange(relay.running.skeleton.address, &request(method, path, &[], b"")).await;
@@ -143,7 +143,7 @@ async fn other_methods_get_405_even_without_a_token() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn request_id_is_echoed_or_generated() {
-    let relay = Relay::start().await;
+    let relay = TestApp::start().await;
     let get = request("GET", "/subscribe/nowhere", &[("X-Request-Id", "mine-1")], b"");
     assert_eq!(exchange(relay.running.skeleton.address, &get).await.header("x-request-id"), Some("mine-1"));
     let generated = relay.get("/healthz").await;
@@ -175,7 +175,7 @@ async fn system_source_can_be_streamed() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn listeners_and_token_use_are_written_to_the_database() {
-    let relay = Relay::start().await;
+    let relay = TestApp::start().await;
     relay.writer.append_quietly(&NewEvent::fresh()).await;
     let mut stream = relay.listen("/subscribe/render").await;
     sequences(&mut stream, 1).await;
@@ -188,7 +188,7 @@ async fn listeners_and_token_use_are_written_to_the_database() {
         if seen == [("render".to_owned(), 1, true)] { Ok(()) } else { Err(seen) }
     })
     .await;
-    let Relay { db, running, .. } = relay;
+    let TestApp { db, running, .. } = relay;
     running.stop().await;
     let left: i64 = db.query_one("select count(*) from listeners", &[]).await.get(0);
     assert_eq!(left, 0);

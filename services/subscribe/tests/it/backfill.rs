@@ -1,6 +1,6 @@
 //! The ten cases of the catch-up policy (stream.md, "Catch-up"), with the clock fixed at noon.
 
-use crate::support::{NewEvent, Relay, Setup, TIMEOUT, lines_about, sequences, sequences_until};
+use crate::support::{NewEvent, Setup, TIMEOUT, TestApp, lines_about, sequences, sequences_until};
 use hooks_core::Clock;
 use hooks_subscribe::app::Dependencies;
 use hooks_testkit::sse::Item;
@@ -13,7 +13,7 @@ fn at_noon() -> Dependencies {
     Dependencies { clock: Clock::fixed(NOON).0, ..Dependencies::default() }
 }
 
-async fn relay_at_noon(sources: &'static [&'static str]) -> Relay {
+async fn relay_at_noon(sources: &'static [&'static str]) -> TestApp {
     Setup { sources, dependencies: at_noon(), ..Setup::default() }.start().await
 }
 
@@ -28,7 +28,7 @@ const DRAINS: &str = "hooks_subscribe_initial_drains_total{source=\"render\"}";
 const STALE: i64 = 600;
 const FRESH: i64 = 60;
 
-async fn relay_with(seconds_ago: &[i64]) -> Relay {
+async fn relay_with(seconds_ago: &[i64]) -> TestApp {
     let relay = relay_at_noon(&["render"]).await;
     for ago in seconds_ago {
         relay.writer.append_quietly(&signed(*ago)).await;
@@ -38,7 +38,7 @@ async fn relay_with(seconds_ago: &[i64]) -> Relay {
 
 /// The events that a new listener gets in its first drain. A stale event appended afterwards marks the end, because
 /// only a live stream sends it.
-async fn backfilled(relay: &Relay) -> Vec<i64> {
+async fn backfilled(relay: &TestApp) -> Vec<i64> {
     let before = relay.metric(DRAINS).await;
     let mut stream = relay.listen("/subscribe/render?since=0").await;
     relay.wait_metric(DRAINS, |drains| drains > before).await;
@@ -181,7 +181,7 @@ async fn events_of_sources_without_an_age_limit_are_never_stale() {
 }
 
 /// The newest change and the row count of every table that a skip must not change.
-async fn rows_everywhere(relay: &Relay) -> Vec<(String, i64)> {
+async fn rows_everywhere(relay: &TestApp) -> Vec<(String, i64)> {
     let tables = relay
         .db
         .query(

@@ -1,6 +1,6 @@
 //! Event bodies: inline, by reference, and from their own route.
 
-use crate::support::{NewEvent, Relay, TIMEOUT};
+use crate::support::{NewEvent, TIMEOUT, TestApp};
 
 /// All byte values, so that any text conversion would change the body.
 fn noise(length: usize) -> Vec<u8> {
@@ -9,7 +9,7 @@ fn noise(length: usize) -> Vec<u8> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn large_body_is_sent_by_reference_live_and_from_the_log() {
-    let relay = Relay::start().await;
+    let relay = TestApp::start().await;
     let big = NewEvent { body: noise(3_000_000), ..NewEvent::fresh() };
     relay.writer.append_quietly(&big).await;
     let mut stream = relay.listen("/subscribe/render?since=0").await;
@@ -34,7 +34,7 @@ async fn large_body_is_sent_by_reference_live_and_from_the_log() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn no_message_exceeds_the_limit_of_older_clients() {
-    let relay = Relay::start().await;
+    let relay = TestApp::start().await;
     for length in [749_000, 749_500, 749_700, 749_999, 750_000, 750_001] {
         relay.writer.append_quietly(&NewEvent { body: noise(length), ..NewEvent::fresh() }).await;
     }
@@ -48,7 +48,7 @@ async fn no_message_exceeds_the_limit_of_older_clients() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn empty_body_is_served_and_missing_events_get_404() {
-    let relay = Relay::start().await;
+    let relay = TestApp::start().await;
     relay.writer.append_quietly(&NewEvent { body: Vec::new(), ..NewEvent::fresh() }).await;
     let response = relay.get("/subscribe/render/events/1/body").await;
     assert_eq!(
@@ -65,7 +65,7 @@ async fn empty_body_is_served_and_missing_events_get_404() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn fetched_event_includes_push_deliveries_and_duplicates() {
-    let relay = Relay::start().await;
+    let relay = TestApp::start().await;
     let event = NewEvent {
         delivery_id: Some("msg_1"),
         ..NewEvent::signed(Some(crate::support::now() - time::Duration::days(3)))

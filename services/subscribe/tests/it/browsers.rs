@@ -1,6 +1,6 @@
 //! CORS: which web pages may read the service from a browser.
 
-use crate::support::{Relay, Setup, TIMEOUT, listen_with};
+use crate::support::{Setup, TIMEOUT, TestApp, listen_with};
 use hooks_testkit::http::{RawResponse, exchange, request};
 use hooks_testkit::sse::Item;
 
@@ -20,7 +20,7 @@ const OTHER_PAGES: [&str; 6] = [
     "null",
 ];
 
-async fn preflight(relay: &Relay, origin: &str, headers: &str) -> RawResponse {
+async fn preflight(relay: &TestApp, origin: &str, headers: &str) -> RawResponse {
     let preflight_headers = [
         ("Origin", origin),
         ("Access-Control-Request-Method", "GET"),
@@ -86,7 +86,7 @@ async fn page_of_another_origin_can_read_nothing() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn responses_have_no_cors_headers_without_allowed_origins() {
-    let relay = Relay::start().await;
+    let relay = TestApp::start().await;
     assert_eq!(preflight(&relay, PAGE, "authorization").await.status, 405);
     let stream = listen_with(&relay, "/subscribe/render", &[("Origin", PAGE)]).await.expect("a stream");
     assert_eq!(stream.head().header("access-control-allow-origin"), None);

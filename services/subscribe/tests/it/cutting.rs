@@ -1,6 +1,6 @@
 //! Reasons for which the service cuts streams, and how the other streams continue.
 
-use crate::support::{NewEvent, Relay, Setup, TIMEOUT, lines_about, listen_with, mint, sequences};
+use crate::support::{NewEvent, Setup, TIMEOUT, TestApp, lines_about, listen_with, mint, sequences};
 use hooks_core::service::Running as _;
 use hooks_core::token;
 use hooks_testkit::http::RawConnection;
@@ -33,14 +33,14 @@ async fn shutdown_cuts_every_stream_without_waiting_for_it() {
     assert!(RawConnection::try_connect(address).await.is_err());
 }
 
-async fn change_token(relay: &Relay, token: &str, change: &str) {
+async fn change_token(relay: &TestApp, token: &str, change: &str) {
     let update = format!("update tokens set {change} where secret_hash = $1");
     relay.db.execute(&update, &[&token::hash(token)]).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn revoked_or_expired_token_cuts_its_streams() {
-    let relay = Relay::start().await;
+    let relay = TestApp::start().await;
     let mut other = relay.listen("/subscribe/render").await;
     for change in ["revoked_at = now()", "expires_at = now()"] {
         let token = mint(&relay.db, "listener", &["render"]).await;
@@ -61,7 +61,7 @@ async fn revoked_or_expired_token_cuts_its_streams() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn stalled_reader_is_cut_and_does_not_slow_others() {
-    let relay = Relay::start().await;
+    let relay = TestApp::start().await;
     let mut stuck = relay.listen("/subscribe/render").await;
     let mut quick = relay.listen("/subscribe/render").await;
     let event = NewEvent { body: vec![b'x'; 200_000], ..NewEvent::fresh() };
@@ -114,7 +114,7 @@ async fn slow_live_reader_gets_stale_events() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn idle_reader_is_never_cut() {
-    let relay = Relay::start().await;
+    let relay = TestApp::start().await;
     let mut stream = relay.listen("/subscribe/render").await;
     until(TIMEOUT, "the listener", async || {
         relay.metric("hooks_subscribe_listeners{source=\"render\"}").await == 1.0
@@ -131,7 +131,7 @@ async fn idle_reader_is_never_cut() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn reconnect_resumes_after_the_last_event() {
-    let relay = Relay::start().await;
+    let relay = TestApp::start().await;
     for _ in 0..10 {
         relay.writer.append_quietly(&NewEvent::fresh()).await;
     }

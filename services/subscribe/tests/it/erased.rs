@@ -1,6 +1,6 @@
 //! Streams, lists and fetches pass over erased events, also those that are in memory. No test here has LISTEN.
 
-use crate::support::{NewEvent, Relay, Setup, TIMEOUT, now, sequences, sequences_until};
+use crate::support::{NewEvent, Setup, TIMEOUT, TestApp, now, sequences, sequences_until};
 use hooks_testkit::db::TestDb;
 use hooks_testkit::proxy::Proxy;
 use hooks_testkit::sse::{Item, Next, Stream};
@@ -11,14 +11,14 @@ const RING_BYTES: &str = "hooks_subscribe_ring_bytes{source=\"render\"}";
 const POLLING: &str = "listen_database_url: \"off\"\nsubscribe: {keepalive: 300ms}\n";
 const LARGE_RING: &str = "listen_database_url: \"off\"\nsubscribe: {ring_bytes: 32MiB, stall_timeout: 5m}\n";
 
-pub async fn erase(relay: &Relay, sequences: RangeInclusive<i64>) {
+pub async fn erase(relay: &TestApp, sequences: RangeInclusive<i64>) {
     let sql = "select erase_events(array_agg('render'::text), array_agg(n))
         from generate_series($1::bigint, $2::bigint) n";
     relay.db.execute(sql, &[sequences.start(), sequences.end()]).await;
 }
 
 /// A listener that reads nothing while 60 events arrive. Its socket buffers hold far fewer than 30 of them.
-async fn slow_listener(relay: &Relay) -> Stream {
+async fn slow_listener(relay: &TestApp) -> Stream {
     let stream = relay.listen("/subscribe/render").await;
     for _ in 0..60 {
         relay.writer.append_quietly(&NewEvent { body: vec![b'x'; 100_000], ..NewEvent::signed(None) }).await;

@@ -1,7 +1,7 @@
 //! Streams and lists of the events that match a filter.
 
 use crate::replays::request_replay;
-use crate::support::{NewEvent, Relay, Setup, TIMEOUT, listen_with, now, sequences};
+use crate::support::{NewEvent, Setup, TIMEOUT, TestApp, listen_with, now, sequences};
 use hooks_testkit::sse::{Message, Stream};
 use serde_json::json;
 
@@ -52,7 +52,7 @@ async fn until_notice(stream: &mut Stream, cursor: i64) -> u64 {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn client_that_reconnects_gets_each_matching_event_once_and_reads_no_other_again() {
-    let relay = Relay::start().await;
+    let relay = TestApp::start().await;
     for kind in ["paid", "other", "paid", "other", "other"] {
         relay.writer.append_quietly(&with_type(kind)).await;
     }
@@ -78,7 +78,7 @@ async fn client_that_reconnects_gets_each_matching_event_once_and_reads_no_other
 
 #[tokio::test(flavor = "multi_thread")]
 async fn notices_are_fewer_than_the_events_that_they_cover() {
-    let relay = Relay::start().await;
+    let relay = TestApp::start().await;
     let mut stream = relay.listen(PAID).await;
     assert_eq!(stream.next_message(TIMEOUT).await.sequence(), 0);
     for _ in 0..300 {
@@ -95,7 +95,7 @@ async fn notices_are_fewer_than_the_events_that_they_cover() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn listeners_with_equal_filters_share_the_check_of_an_event() {
-    let relay = Relay::start().await;
+    let relay = TestApp::start().await;
     let json = "/subscribe/render?where=%7B%22type%22%3A%20%22paid%22%7D";
     let mut streams = Vec::new();
     for path in [PAID, PAID, json, "/subscribe/render?where=type=other", "/subscribe/render"] {
@@ -158,7 +158,7 @@ async fn bodies_of_all_kinds_are_checked_live_and_from_the_log() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn replay_reaches_only_listeners_whose_filters_match() {
-    let relay = Relay::start().await;
+    let relay = TestApp::start().await;
     let large = format!("{{\"text\":\"{}\",\"large\":true}}", "x".repeat(100_000));
     for event in [with_type("paid"), with_type("other"), with_body(large)] {
         relay.writer.append_quietly(&event).await;
@@ -180,7 +180,7 @@ async fn replay_reaches_only_listeners_whose_filters_match() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn stale_events_are_skipped_whatever_the_filter() {
-    let relay = Relay::start().await;
+    let relay = TestApp::start().await;
     let old = Some(now() - time::Duration::HOUR);
     for kind in ["paid", "other"] {
         relay.writer.append_quietly(&NewEvent { event_type: Some(kind), ..NewEvent::signed(old) }).await;
@@ -192,7 +192,7 @@ async fn stale_events_are_skipped_whatever_the_filter() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn long_filter_can_be_sent_in_a_header() {
-    let relay = Relay::start().await;
+    let relay = TestApp::start().await;
     for kind in ["other", "paid"] {
         relay.writer.append_quietly(&with_type(kind)).await;
     }
@@ -205,7 +205,7 @@ async fn long_filter_can_be_sent_in_a_header() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn errors_in_a_filter_are_reported_with_their_path() {
-    let relay = Relay::start().await;
+    let relay = TestApp::start().await;
     for route in ["/subscribe/render", "/subscribe/render/events"] {
         for (filter, error) in [
             (
@@ -232,7 +232,7 @@ async fn errors_in_a_filter_are_reported_with_their_path() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn list_continues_after_the_events_that_one_request_checks() {
-    let relay = Relay::start().await;
+    let relay = TestApp::start().await;
     relay.writer.append_quietly(&with_type("paid")).await;
     for _ in 0..1_000 {
         relay.writer.append_quietly(&with_type("other")).await;

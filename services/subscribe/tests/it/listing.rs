@@ -1,8 +1,8 @@
 //! The list of stored events.
 
-use crate::support::{NewEvent, Relay, now};
+use crate::support::{NewEvent, TestApp, now};
 
-async fn page(relay: &Relay, path: &str) -> (Vec<i64>, Option<String>) {
+async fn page(relay: &TestApp, path: &str) -> (Vec<i64>, Option<String>) {
     let response = relay.get(path).await;
     assert_eq!(response.status, 200, "{path}: {}", response.text());
     let json = response.json();
@@ -12,7 +12,7 @@ async fn page(relay: &Relay, path: &str) -> (Vec<i64>, Option<String>) {
 }
 
 /// Follows the `next` links to the end. Returns all sequences and the number of pages.
-async fn all(relay: &Relay, path: &str) -> (Vec<i64>, usize) {
+async fn all(relay: &TestApp, path: &str) -> (Vec<i64>, usize) {
     let (mut sequences, mut next) = page(relay, path).await;
     let mut pages = 1;
     while let Some(path) = next {
@@ -24,7 +24,7 @@ async fn all(relay: &Relay, path: &str) -> (Vec<i64>, usize) {
     (sequences, pages)
 }
 
-async fn append_on_day(relay: &Relay, days_ago: i64, event: &NewEvent) {
+async fn append_on_day(relay: &TestApp, days_ago: i64, event: &NewEvent) {
     let at = now() - time::Duration::days(days_ago);
     relay.db.execute("select create_events_partition($1)", &[&at.date()]).await;
     relay.writer.append_quietly(&NewEvent { arrived: Some(at), ..event.clone() }).await;
@@ -32,7 +32,7 @@ async fn append_on_day(relay: &Relay, days_ago: i64, event: &NewEvent) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn next_links_cover_every_event_in_both_orders() {
-    let relay = Relay::start().await;
+    let relay = TestApp::start().await;
     for day in [5, 5, 5, 3, 2, 2, 0] {
         append_on_day(&relay, day, &NewEvent::signed(None)).await;
     }
@@ -47,7 +47,7 @@ async fn next_links_cover_every_event_in_both_orders() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn page_searches_thirty_days_and_links_to_the_rest() {
-    let relay = Relay::start().await;
+    let relay = TestApp::start().await;
     for day in (1..=70).rev() {
         let event_type = if day % 35 == 0 { Some("rare") } else { Some("usual") };
         append_on_day(&relay, day, &NewEvent { event_type, ..NewEvent::signed(None) }).await;
@@ -61,7 +61,7 @@ async fn page_searches_thirty_days_and_links_to_the_rest() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn filters_select_matching_events() {
-    let relay = Relay::start().await;
+    let relay = TestApp::start().await;
     append_on_day(&relay, 2, &NewEvent { delivery_id: Some("msg_a"), ..NewEvent::signed(None) }).await;
     append_on_day(&relay, 1, &NewEvent { event_type: Some("push"), ..NewEvent::signed(None) }).await;
     append_on_day(
@@ -86,7 +86,7 @@ async fn filters_select_matching_events() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn list_item_omits_headers_and_body() {
-    let relay = Relay::start().await;
+    let relay = TestApp::start().await;
     let event = NewEvent {
         delivery_id: Some("msg_1"),
         event_type: Some("ping"),
@@ -117,7 +117,7 @@ async fn list_item_omits_headers_and_body() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn invalid_parameters_are_rejected_by_name() {
-    let relay = Relay::start().await;
+    let relay = TestApp::start().await;
     let cases = [
         ("limit=0", "invalid query: limit: must be a number from 1 to 500\n"),
         ("after=x", "invalid query: after: must be a sequence number\n"),
@@ -138,7 +138,7 @@ async fn invalid_parameters_are_rejected_by_name() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn count_leaves_out_events_that_retention_has_deleted() {
-    let relay = Relay::start().await;
+    let relay = TestApp::start().await;
     let yesterday = now() - time::Duration::days(1);
     relay.db.execute("select create_events_partition($1)", &[&yesterday.date()]).await;
     for arrived in [Some(yesterday), Some(yesterday), None, None, None] {

@@ -1,13 +1,13 @@
 //! Information about the stream itself: comments for all clients, and messages for clients that request notices.
 
-use crate::support::{NewEvent, Relay, Setup, TIMEOUT, listen_with, now, sequences};
+use crate::support::{NewEvent, Setup, TIMEOUT, TestApp, listen_with, now, sequences};
 use hooks_testkit::sse::{Item, Stream};
 use hooks_testkit::{process, until};
 
 const NOTICES: &str = "/subscribe/render?notices=1";
 
 /// The keepalive takes longer than a slow read, so that none comes before the expected items.
-async fn start() -> Relay {
+async fn start() -> TestApp {
     Setup { settings: "subscribe: {keepalive: 3s, stall_timeout: 60s}\n", ..Setup::default() }.start().await
 }
 
@@ -94,7 +94,7 @@ async fn client_cut_before_its_first_event_misses_nothing() {
 }
 
 /// Stores `old` events dated ten days ago and `new` ones dated now. Then maintenance removes those older than a week.
-async fn pruned(old: i64, new: i64) -> Relay {
+async fn pruned(old: i64, new: i64) -> TestApp {
     let relay = start().await;
     let at = now() - time::Duration::days(10);
     // Maintenance can only drop partitions that its own role owns.
@@ -111,7 +111,7 @@ async fn pruned(old: i64, new: i64) -> Relay {
     relay
 }
 
-async fn prune(relay: &Relay) {
+async fn prune(relay: &TestApp) {
     let url = relay.db.url_for("maintenance");
     let folder = tempfile::tempdir().expect("a folder");
     let config = folder.path().join("hooks.yaml");

@@ -1,6 +1,6 @@
 //! The OpenAPI document.
 
-use crate::support::{NewEvent, Relay};
+use crate::support::{NewEvent, TestApp};
 use hooks_subscribe::openapi::{DEFAULT_SERVER, text};
 use hooks_testkit::generated;
 use serde_json::Value;
@@ -13,14 +13,14 @@ fn checked_in_openapi_document_is_current() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn openapi_document_is_served_without_a_token() {
-    let relay = Relay::start().await;
+    let relay = TestApp::start().await;
     let response = relay.get_as("/openapi.json", None).await;
     assert_eq!((response.status, &response.json()["servers"][0]["url"]), (200, &Value::from("/")));
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn responses_have_the_documented_members() {
-    let relay = Relay::start().await;
+    let relay = TestApp::start().await;
     relay.writer.append(&NewEvent::signed(None)).await;
     let document: Value = serde_json::from_str(&text(DEFAULT_SERVER)).expect("JSON");
     let list = relay.get("/subscribe/render/events").await.json();

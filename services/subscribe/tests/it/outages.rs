@@ -1,7 +1,7 @@
 //! Outages of the database or the network while clients read. Every client must still get each event of the table
 //! exactly once and in order.
 
-use crate::support::{NewEvent, QUICK, Relay, Setup, TIMEOUT, Writer, configured, mint, sequences};
+use crate::support::{NewEvent, QUICK, Setup, TIMEOUT, TestApp, Writer, configured, mint, sequences};
 use hooks_core::service::Addresses;
 use hooks_core::service::Running as _;
 use hooks_subscribe::app::{Dependencies, build};
@@ -87,7 +87,7 @@ async fn compare(db: &TestDb, readers: Vec<(&'static str, Stream)>) -> i64 {
     total
 }
 
-async fn readers(relay: &Relay) -> Vec<(&'static str, Stream)> {
+async fn readers(relay: &TestApp) -> Vec<(&'static str, Stream)> {
     let mut readers = Vec::new();
     for source in SOURCES {
         for _ in 0..2 {
@@ -99,9 +99,9 @@ async fn readers(relay: &Relay) -> Vec<(&'static str, Stream)> {
 
 /// Calls `disturb` several times while the writers run, and waits for more events after each call. The readers start
 /// reading only afterwards, so that they also fall behind.
-async fn under_load(relay: Relay, mut disturb: impl AsyncFnMut(u32)) {
+async fn under_load(relay: TestApp, mut disturb: impl AsyncFnMut(u32)) {
     let readers = readers(&relay).await;
-    let Relay { db, running, .. } = relay;
+    let TestApp { db, running, .. } = relay;
     let db = Arc::new(db);
     let load = Load::start(&db).await;
     for round in 0..ROUNDS {
@@ -187,7 +187,7 @@ async fn service_starts_without_database_and_recovers() {
     writer.append_quietly(&NewEvent::fresh()).await;
     let config = configured(&["render"], QUICK, &proxy.url(&url));
     let running = build(config, &Addresses::free(), Dependencies::default()).await.expect("build");
-    let relay = Relay { db, running, token, writer };
+    let relay = TestApp { db, running, token, writer };
 
     let (status, text) = readyz(relay.running.skeleton.admin_address).await;
     assert_eq!(status, 503, "{text}");
@@ -325,7 +325,7 @@ async fn readyz_reports_a_missing_schema() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn event_without_a_notification_arrives_while_another_source_is_busy() {
-    let relay = Relay::start().await;
+    let relay = TestApp::start().await;
     let mut stream = relay.listen("/subscribe/render").await;
     relay.writer.append(&NewEvent::fresh()).await;
     assert_eq!(sequences(&mut stream, 1).await, [1]);

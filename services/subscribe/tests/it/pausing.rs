@@ -1,11 +1,11 @@
 //! Paused sources, and configuration changes while streams are open.
 
-use crate::support::{NewEvent, QUICK, Relay, Setup, TIMEOUT, configured, now, sequences};
+use crate::support::{NewEvent, QUICK, Setup, TIMEOUT, TestApp, configured, now, sequences};
 use hooks_core::Config;
 use hooks_core::service::Running as _;
 use hooks_testkit::sse::{End, Item};
 
-fn paused(relay: &Relay, paused: bool) -> Config {
+fn paused(relay: &TestApp, paused: bool) -> Config {
     let verifier = match paused {
         true => "verifier: standard_webhooks, skew_window: 5m, paused: true",
         false => Setup::default().verifier,
@@ -15,7 +15,7 @@ fn paused(relay: &Relay, paused: bool) -> Config {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn paused_source_sends_nothing_until_resumed() {
-    let relay = Relay::start().await;
+    let relay = TestApp::start().await;
     let mut live = relay.listen("/subscribe/render").await;
     relay.writer.append(&NewEvent::fresh()).await;
     assert_eq!(sequences(&mut live, 1).await, [1]);

@@ -1,6 +1,6 @@
 //! Replays: events that are sent again to all current listeners.
 
-use crate::support::{NewEvent, Relay, Setup, TIMEOUT, sequences};
+use crate::support::{NewEvent, Setup, TIMEOUT, TestApp, sequences};
 use hooks_core::service::Running as _;
 use hooks_testkit::db::TestDb;
 use hooks_testkit::gate::Gate;
@@ -8,7 +8,7 @@ use hooks_testkit::proxy::{At, Proxy};
 use hooks_testkit::sse::Item;
 use hooks_testkit::until;
 
-async fn insert_request(relay: &Relay, source: &str, sequence: i64) {
+async fn insert_request(relay: &TestApp, source: &str, sequence: i64) {
     relay
         .db
         .execute(
@@ -21,14 +21,14 @@ async fn insert_request(relay: &Relay, source: &str, sequence: i64) {
         .await;
 }
 
-pub async fn request_replay(relay: &Relay, source: &str, sequence: i64) {
+pub async fn request_replay(relay: &TestApp, source: &str, sequence: i64) {
     insert_request(relay, source, sequence).await;
     relay.writer.notify("!replay").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn replay_reaches_every_listener_and_moves_no_cursor() {
-    let relay = Relay::start().await;
+    let relay = TestApp::start().await;
     for _ in 0..3 {
         relay.writer.append_quietly(&NewEvent::fresh()).await;
     }
@@ -55,7 +55,7 @@ async fn replay_reaches_every_listener_and_moves_no_cursor() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn replays_arrive_in_the_order_of_their_requests() {
-    let relay = Relay::start().await;
+    let relay = TestApp::start().await;
     for _ in 0..150 {
         relay.writer.append_quietly(&NewEvent::fresh()).await;
     }
@@ -75,9 +75,9 @@ async fn replays_arrive_in_the_order_of_their_requests() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn replays_requested_before_startup_are_ignored() {
-    let relay = Relay::start().await;
+    let relay = TestApp::start().await;
     relay.writer.append_quietly(&NewEvent::fresh()).await;
-    let Relay { db, running, writer, .. } = relay;
+    let TestApp { db, running, writer, .. } = relay;
     running.stop().await;
     db.execute("update replay_head set last_number = 1", &[]).await;
     db.execute(

@@ -1,14 +1,14 @@
 //! One stream with the events of several sources.
 
 use crate::replays::request_replay;
-use crate::support::{NewEvent, Relay, Setup, TIMEOUT, listen_with, mint};
+use crate::support::{NewEvent, Setup, TIMEOUT, TestApp, listen_with, mint};
 use hooks_testkit::sse::{Item, Message, Stream};
 use serde_json::json;
 use std::collections::BTreeMap;
 
 const BOTH: &str = "/subscribe?source=render&source=github";
 
-async fn relay() -> Relay {
+async fn relay() -> TestApp {
     Setup { sources: &["render", "github"], ..Setup::default() }.start().await
 }
 

@@ -1,6 +1,6 @@
 //! Listeners that catch up read from a standby (`read_database_url`). They get the same events as from the primary.
 
-use crate::support::{NewEvent, Relay, Setup, TIMEOUT, now, sequences, sequences_until};
+use crate::support::{NewEvent, Setup, TIMEOUT, TestApp, now, sequences, sequences_until};
 use hooks_testkit::db::TestDb;
 use hooks_testkit::http;
 use hooks_testkit::pg::{Cluster, Options, StopMode};
@@ -12,8 +12,8 @@ use serde_json::Value;
 const TINY_RING: &str = "subscribe: {keepalive: 300ms, ring_bytes: 1KiB}\n";
 const IN_USE: &str = "hooks_standby_in_use";
 
-struct Stage {
-    relay: Relay,
+struct WithStandby {
+    relay: TestApp,
     primary: Cluster,
     standby: Cluster,
     /// The service's connections to the standby.
@@ -22,7 +22,7 @@ struct Stage {
     pages: Trip,
 }
 
-impl Stage {
+impl WithStandby {
     async fn start() -> Self {
         let primary = Cluster::start(Options::default()).await;
         let db = TestDb::on(&primary).await;
@@ -76,7 +76,7 @@ impl Stage {
 
 #[tokio::test]
 async fn first_drain_is_complete_while_the_standby_lags() {
-    let stage = Stage::start().await;
+    let stage = WithStandby::start().await;
     stage.append(20).await;
     stage.until_used(20).await;
 
@@ -104,7 +104,7 @@ async fn first_drain_is_complete_while_the_standby_lags() {
 
 #[tokio::test]
 async fn primary_replaces_a_standby_that_does_not_respond() {
-    let stage = Stage::start().await;
+    let stage = WithStandby::start().await;
     stage.append(10).await;
     stage.until_used(10).await;
 
@@ -123,7 +123,7 @@ async fn primary_replaces_a_standby_that_does_not_respond() {
 
 #[tokio::test]
 async fn promoted_standby_is_not_used() {
-    let stage = Stage::start().await;
+    let stage = WithStandby::start().await;
     stage.append(5).await;
     stage.until_used(5).await;
 
@@ -166,7 +166,7 @@ async fn standby_of_another_cluster_is_not_used() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn standby_that_lacks_an_erasure_is_not_read() {
-    let stage = Stage::start().await;
+    let stage = WithStandby::start().await;
     stage.append(20).await;
     stage.until_used(20).await;
     let replay = stage.standby.superuser_client("postgres").await;

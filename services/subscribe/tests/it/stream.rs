@@ -1,6 +1,6 @@
 //! The content of streams: exact bytes, order, comments, and the transition from log to ring.
 
-use crate::support::{NewEvent, Relay, Setup, TIMEOUT, lines_about, now, sequences, sequences_until};
+use crate::support::{NewEvent, Setup, TIMEOUT, TestApp, lines_about, now, sequences, sequences_until};
 use hooks_subscribe::app::Dependencies;
 use hooks_testkit::http::{RawConnection, request};
 use hooks_testkit::sse::Item;
@@ -10,7 +10,7 @@ use time::format_description::well_known::Rfc3339;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn message_has_the_exact_format_in_one_chunk() {
-    let relay = Relay::start().await;
+    let relay = TestApp::start().await;
     let signed = now().replace_nanosecond(0).expect("whole seconds");
     let event = NewEvent {
         delivery_id: Some("evt-0001"),
@@ -62,7 +62,7 @@ async fn response_head_arrives_at_once_and_announces_the_keepalive() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn busy_stream_gets_keepalives() {
-    let relay = Relay::start().await;
+    let relay = TestApp::start().await;
     let started = Instant::now();
     let mut stream = relay.listen("/subscribe/render").await;
     assert_eq!(stream.head().header("x-hooks-keepalive"), Some("0.3"));
@@ -101,7 +101,7 @@ async fn comments_come_after_the_messages_of_the_first_drain() {
 /// With an empty line after a comment, `httpx-sse` passes an empty event to its users.
 #[tokio::test(flavor = "multi_thread")]
 async fn comment_is_not_followed_by_an_empty_line() {
-    let relay = Relay::start().await;
+    let relay = TestApp::start().await;
     let bearer = format!("Bearer {}", relay.token);
     let mut connection = RawConnection::connect(relay.running.skeleton.address).await;
     let get = request("GET", "/subscribe/render?since=9", &[("Authorization", &bearer)], b"");
@@ -115,7 +115,7 @@ async fn comment_is_not_followed_by_an_empty_line() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn listener_ahead_of_the_log_gets_a_comment_and_waits() {
-    let relay = Relay::start().await;
+    let relay = TestApp::start().await;
     relay.writer.append_quietly(&NewEvent::fresh()).await;
     let mut stream = relay.listen("/subscribe/render?since=3").await;
     assert_eq!(stream.next(TIMEOUT).await, Item::Comment("ahead of log".to_owned()));
@@ -129,7 +129,7 @@ async fn listener_ahead_of_the_log_gets_a_comment_and_waits() {
 }
 
 /// Appends one event for each of the last `days` days and 40 events today. Returns the last sequence.
-async fn long_log(relay: &Relay, days: i64) -> i64 {
+async fn long_log(relay: &TestApp, days: i64) -> i64 {
     for day in (1..=days).rev() {
         let at = now() - time::Duration::days(day);
         relay.db.execute("select create_events_partition($1)", &[&at.date()]).await;
@@ -163,7 +163,7 @@ async fn reader_from_the_start_crosses_days_and_gaps_into_the_ring() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn newest_events_are_served_from_the_ring_alone() {
-    let relay = Relay::start().await;
+    let relay = TestApp::start().await;
     let last = long_log(&relay, 1).await;
     let first = relay.listen("/subscribe/render?since=latest").await;
     relay.wait_metric("hooks_subscribe_ring_bytes{source=\"render\"}", |bytes| bytes > 0.0).await;
@@ -206,7 +206,7 @@ async fn disconnected_client_is_detected_at_once() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn many_listeners_share_one_read() {
-    let relay = Relay::start().await;
+    let relay = TestApp::start().await;
     let mut streams = Vec::new();
     for _ in 0..50 {
         streams.push(relay.listen("/subscribe/render").await);
@@ -244,7 +244,7 @@ async fn polling_delivers_events_without_listen() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn listen_delivers_events_faster_than_polling() {
-    let relay = Relay::start().await;
+    let relay = TestApp::start().await;
     relay.wait_metric("hooks_subscribe_listen_healthy", |healthy| healthy == 1.0).await;
     let mut stream = relay.listen("/subscribe/render").await;
     let mut fastest = Duration::MAX;
@@ -259,7 +259,7 @@ async fn listen_delivers_events_faster_than_polling() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn many_skipped_events_are_reported_in_one_comment() {
-    let relay = Relay::start().await;
+    let relay = TestApp::start().await;
     let stale =
         NewEvent { body: vec![b's'; 1_000], ..NewEvent::signed(Some(now() - time::Duration::hours(1))) };
     for _ in 0..1_500 {

@@ -27,7 +27,7 @@ pub const TIMEOUT: Duration = Duration::from_secs(20);
 pub const QUICK: &str = "subscribe: {keepalive: 300ms, stall_timeout: 2s}\n";
 
 /// A running service and its database.
-pub struct Relay {
+pub struct TestApp {
     pub db: TestDb,
     pub running: Running,
     pub token: String,
@@ -66,31 +66,31 @@ impl Setup {
             .expect("a good configuration")
     }
 
-    pub async fn start(self) -> Relay {
+    pub async fn start(self) -> TestApp {
         let db = TestDb::create().await;
         self.start_on(db).await
     }
 
-    pub async fn start_on(self, db: TestDb) -> Relay {
+    pub async fn start_on(self, db: TestDb) -> TestApp {
         let url = db.url_for("subscribe");
         self.start_via(db, &url).await
     }
 
     /// Starts a service that connects to the database through `url`. The test itself connects directly.
-    pub async fn start_via(self, db: TestDb, url: &str) -> Relay {
+    pub async fn start_via(self, db: TestDb, url: &str) -> TestApp {
         let config = self.config(url);
         self.start_configured(db, config).await
     }
 
     /// Starts a service with a configuration made from [`Self::config`].
-    pub async fn start_configured(self, db: TestDb, config: Config) -> Relay {
+    pub async fn start_configured(self, db: TestDb, config: Config) -> TestApp {
         log::capture();
         let token = mint(&db, "listener", self.sources).await;
         let writer = Writer::new(&db).await;
         let running = app::build(config, &Addresses::free(), self.dependencies.clone())
             .await
             .expect("build the service");
-        Relay { db, running, token, writer }
+        TestApp { db, running, token, writer }
     }
 }
 
@@ -110,7 +110,7 @@ pub async fn mint(db: &TestDb, kind: &str, scopes: &[&str]) -> String {
     token
 }
 
-impl Relay {
+impl TestApp {
     pub async fn start() -> Self {
         Setup::default().start().await
     }
@@ -148,7 +148,11 @@ impl Relay {
 }
 
 /// Opens a stream with the relay's own token and additional headers.
-pub async fn listen_with(relay: &Relay, path: &str, headers: &[(&str, &str)]) -> Result<Stream, RawResponse> {
+pub async fn listen_with(
+    relay: &TestApp,
+    path: &str,
+    headers: &[(&str, &str)],
+) -> Result<Stream, RawResponse> {
     let bearer = format!("Bearer {}", relay.token);
     let mut all = vec![("Authorization", &*bearer)];
     all.extend_from_slice(headers);

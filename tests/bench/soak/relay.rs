@@ -2,7 +2,7 @@
 
 use super::event::{BILLING, SHOP, secret};
 use super::plan::Plan;
-use crate::relay::{ADMIN, KEYS, Relay};
+use crate::relay::{ADMIN, KEYS};
 use hooks_testkit::config::ConfigFile;
 use hooks_testkit::pg::{self, Cluster, Options};
 use hooks_testkit::process::{Launch, Service, Signal, run};
@@ -42,25 +42,25 @@ impl Program {
 
 /// Dropping it saves the logs, also after a panic.
 #[derive(Debug)]
-pub struct Stage {
+pub struct Relay {
     services: Mutex<BTreeMap<Program, Service>>,
     /// A service keeps its address when it restarts.
     launches: BTreeMap<Program, (SocketAddr, Launch)>,
     /// The database on the first primary. None after the failover, which frees its disk space.
-    first: Mutex<Option<Relay>>,
+    first: Mutex<Option<crate::relay::Relay>>,
     standby: Cluster,
     database: String,
     config: ConfigFile,
     logs: PathBuf,
 }
 
-impl Stage {
+impl Relay {
     /// Starts everything and creates both sources. `logs` is an existing directory.
     pub async fn start(plan: &Plan, logs: PathBuf) -> Self {
         // PostgreSQL's defaults, which limit the WAL on the disk.
         let options = Options::durable().with("max_wal_size", "1GB").with("checkpoint_timeout", "5min");
         let primary = Cluster::start(options.with("log_autovacuum_min_duration", "0")).await;
-        let relay = Relay::on(&primary, "").await;
+        let relay = crate::relay::Relay::on(&primary, "").await;
         let standby = synchronous_standby(&primary).await;
         let billing = format!("{BILLING}: {{verifier: standard_webhooks, secret: \"{}\"}}", secret(0));
         let config = ConfigFile::write(&format!("sources: {{{billing}}}\n{}", plan.settings()));
@@ -68,15 +68,15 @@ impl Stage {
             Program::ALL.map(|program| (program, launch(program, &relay, &standby, &config))).into();
         let database = relay.database.name().to_owned();
         let first = Mutex::new(Some(relay));
-        let stage = Self { services: Mutex::default(), launches, first, standby, database, config, logs };
+        let relay = Self { services: Mutex::default(), launches, first, standby, database, config, logs };
         for program in Program::ALL {
-            stage.start_service(program).await;
+            relay.start_service(program).await;
         }
-        let file = stage.file("secret", &secret(0));
-        stage
+        let file = relay.file("secret", &secret(0));
+        relay
             .hooksctl(&["sources", "add", SHOP, "--verifier", "standard_webhooks", "--secret-file", &file])
             .await;
-        stage
+        relay
     }
 
     async fn start_service(&self, program: Program) {
@@ -170,7 +170,7 @@ impl Stage {
     }
 }
 
-impl Drop for Stage {
+impl Drop for Relay {
     fn drop(&mut self) {
         self.save_logs();
     }
@@ -189,7 +189,12 @@ async fn synchronous_standby(primary: &Cluster) -> Cluster {
 }
 
 /// The database URLs list both servers, as the failover guide describes.
-fn launch(program: Program, relay: &Relay, standby: &Cluster, config: &ConfigFile) -> (SocketAddr, Launch) {
+fn launch(
+    program: Program,
+    relay: &crate::relay::Relay,
+    standby: &Cluster,
+    config: &ConfigFile,
+) -> (SocketAddr, Launch) {
     let database = |role: &str| {
         let (name, url) = relay.database.env_for(role);
         let (server, database) = url.rsplit_once('/').expect("a URL with a database");
