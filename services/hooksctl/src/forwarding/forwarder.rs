@@ -2,7 +2,7 @@
 
 use super::AttemptResult;
 use crate::client::Endpoint;
-use crate::client::receiver::{Client, Target};
+use crate::client::receiver::{Client, Target, TargetError, TargetResponse};
 use crate::client::stream::Message;
 use crate::error::CommandError;
 use crate::output::printable;
