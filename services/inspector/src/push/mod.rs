@@ -29,7 +29,7 @@ pub use store::statements::STATEMENTS;
 
 use crate::http::RequestContext;
 use crate::http::error::Error;
-use checks::SettingsContext;
+pub use checks::SettingsContext;
 use hooks_api::ErrorCode;
 
 /// Builds what is needed to encrypt secrets and to check destinations.

@@ -10,7 +10,7 @@ use hooks_core::event::encode_headers;
 use hooks_core::sealed::Keyring;
 use hooks_core::service::{Addresses, Running as _};
 use hooks_http1::destination::{Policy, SystemResolver};
-use hooks_inspector::push::subscriptions::{self, SettingsContext};
+use hooks_inspector::push::{SettingsContext, subscriptions};
 use hooks_push_worker::app::{self, Running};
 use hooks_push_worker::claim::batch::{Again, Batch, ClaimError, ClaimRequest};
 use hooks_push_worker::dependencies::Dependencies;
