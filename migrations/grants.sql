@@ -77,7 +77,7 @@ grant select, update on hooks_relay.subscription_cursors to PREFIX_push_worker;
 grant select, insert, update on hooks_relay.deliveries to PREFIX_push_worker, PREFIX_inspector;
 grant select, insert on hooks_relay.attempts to PREFIX_push_worker;
 grant select on hooks_relay.system_notices to PREFIX_push_worker;
-grant select on hooks_relay.subscription_definitions, hooks_relay.failing_subscriptions to PREFIX_push_worker;
+grant select on hooks_relay.subscription_settings, hooks_relay.failing_subscriptions to PREFIX_push_worker;
 grant select, update on hooks_relay.subscription_tests to PREFIX_push_worker;
 grant select, insert on hooks_relay.subscription_tests to PREFIX_inspector;
 grant execute on function hooks_relay.disable_subscription, hooks_relay.append_system_event, hooks_relay.report_incident

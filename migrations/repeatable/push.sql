@@ -5,7 +5,7 @@
 
 -- What a worker needs to send a request. `version` changes with everything else, so that workers can cache what they
 -- have read and decrypted.
-create or replace view hooks_relay.subscription_definitions as
+create or replace view hooks_relay.subscription_settings as
 select s.id, s.source,
     to_jsonb(s) - '{secret, previous_secret, encrypted_settings, filter}'::text[] as settings, s.secret,
     case when s.previous_secret_until > statement_timestamp() then s.previous_secret end as previous_secret,

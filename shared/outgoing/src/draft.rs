@@ -1,7 +1,7 @@
 //! Builds the request to a receiver: [`Draft::new`], then [`Draft::transform`] if there is a script, then
 //! [`Draft::finish`].
 
-use crate::plan::{Event, Label, Plan};
+use crate::plan::{CREDENTIAL_HEADERS, Event, Label, Plan};
 use crate::script::{Input, Outcome, Run, Runner, Transformed};
 use crate::signing::{Signing, hooks_signature};
 use crate::sub_path::{SubPath, UnsafePath};
@@ -14,9 +14,6 @@ use url::Url;
 
 /// For pushed requests whose event has no `User-Agent`.
 pub const USER_AGENT: &str = concat!("hooks/", env!("CARGO_PKG_VERSION"));
-
-/// Credentials in any scheme.
-const CREDENTIALS: [&str; 2] = ["cookie", "authorization"];
 
 /// A request without the plan's headers and without signatures of the relay.
 #[derive(derive_more::Debug)]
@@ -162,7 +159,7 @@ fn stored_headers(event: &Event<'_>, plan: &Plan) -> Vec<Header> {
         false => locations.without_copies(event.target, event.headers),
     };
     let is_credential = |name: &[u8]| {
-        CREDENTIALS.iter().any(|known| name.eq_ignore_ascii_case(known.as_bytes()))
+        CREDENTIAL_HEADERS.iter().any(|known| name.eq_ignore_ascii_case(known.as_bytes()))
             || locations.is_credential_header(name)
     };
     let is_sent = |name: &[u8]| {

@@ -6,6 +6,9 @@ use hooks_http1::Header;
 use hooks_verify::{Locations, Secret};
 use url::Url;
 
+/// Credentials in any scheme. Scripts never see them.
+pub const CREDENTIAL_HEADERS: [&str; 2] = ["authorization", "cookie"];
+
 /// A stored event.
 #[derive(derive_more::Debug, Clone, Copy)]
 pub struct Event<'a> {

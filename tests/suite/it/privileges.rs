@@ -147,10 +147,10 @@ async fn roles_cannot_read_tables_that_they_do_not_need() {
         ("subscribe", "push_subscriptions"),
         ("subscribe", "tokens"),
         ("subscribe", "source_secrets"),
-        ("subscribe", "subscription_definitions"),
+        ("subscribe", "subscription_settings"),
         ("inspector", "source_secrets"),
         ("inspector", "captured_secrets"),
-        ("inspector", "subscription_definitions"),
+        ("inspector", "subscription_settings"),
         ("push_worker", "captured_secrets"),
         ("push_worker", "source_secrets"),
     ] {

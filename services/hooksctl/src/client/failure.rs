@@ -149,6 +149,10 @@ impl Rejection {
             StatusCode::NOT_FOUND => {
                 CommandError::not_found(format!("{server} has no {about} (404 {message})"))
             }
+            // The inspector's message names the field.
+            StatusCode::BAD_REQUEST if endpoint.service == ServiceKind::Inspector && code.is_some() => {
+                CommandError::usage(message)
+            }
             StatusCode::BAD_REQUEST => {
                 CommandError::usage(format!("{server} rejects the request (400): {message}"))
             }

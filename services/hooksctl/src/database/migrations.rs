@@ -16,6 +16,8 @@ use refinery_core::{Migration, Runner};
 pub const MIGRATIONS: &[(&str, &str)] = include!(concat!(env!("OUT_DIR"), "/migrations.rs"));
 /// The outbox, also for the databases of applications.
 const OUTBOX: &str = include_str!("../../../../migrations/outbox.sql");
+/// Names the files that must never change.
+const RELEASED: &str = include_str!("../../../../migrations/released.txt");
 
 /// Where the runner records the checksum of each applied migration.
 const HISTORY: &str = "hooks_relay.migration_history";
@@ -225,6 +227,12 @@ async fn missing_migrations(connection: &mut Connection) -> Result<Vec<String>> 
         match applied.iter().find(|theirs| theirs.version() == ours.version()) {
             None => missing.push(ours.to_string()),
             Some(theirs) if *theirs == ours => {}
+            // The database may be in production, so this must not suggest starting again.
+            Some(_) if RELEASED.contains(&format!("{}.sql", ours.name())) => {
+                bail!(CommandError::rejected(format!(
+                    "this program's {ours} differs from the released one that the database has; use an official build"
+                )))
+            }
             Some(_) => bail!(CommandError::rejected(format!("{ours} has changed: {EARLIER_BUILD}"))),
         }
     }

@@ -23,14 +23,38 @@ pub struct Shape {
 impl Shape {
     /// Takes decrypted settings, and the signing secrets with the newest first. Errors contain no secret.
     pub fn new(settings: &Settings, secrets: Vec<Secret>, locations: Locations) -> Result<Self, FieldError> {
-        let signing = signing(&settings.signing, &secrets)?;
+        let Settings {
+            url,
+            signing,
+            preserve_method,
+            preserve_path,
+            forward_credentials,
+            keep_proxy_headers,
+            // Read by `Credentials`.
+            headers: _,
+            basic_auth: _,
+            oauth2: _,
+            tls: _,
+            // Read by other steps, or by the statements that claim.
+            name: _,
+            r#where: _,
+            resign: _,
+            max_in_flight: _,
+            rate: _,
+            ordered: _,
+            on_failure: _,
+            record_response: _,
+            retry: _,
+            transform: _,
+        } = settings;
+        let signing = parse_signing(signing, &secrets)?;
         let credentials = Credentials::new(settings)?;
         let plan = Plan {
-            url: Url::parse(&settings.url).map_err(|error| error.to_string())?,
-            preserve_method: settings.preserve_method,
-            preserve_path: settings.preserve_path,
-            forward_credentials: settings.forward_credentials,
-            keep_proxy_headers: settings.keep_proxy_headers,
+            url: Url::parse(url).map_err(|error| error.to_string())?,
+            preserve_method: *preserve_method,
+            preserve_path: *preserve_path,
+            forward_credentials: *forward_credentials,
+            keep_proxy_headers: *keep_proxy_headers,
             headers: credentials.headers(),
             signing,
             secrets,
@@ -76,7 +100,7 @@ impl Shape {
 }
 
 /// Reads the setting `signing`. With `hooks`, a request has only `X-Hooks-Signature`.
-fn signing(name: &str, secrets: &[Secret]) -> Result<Option<Signing>, FieldError> {
+fn parse_signing(name: &str, secrets: &[Secret]) -> Result<Option<Signing>, FieldError> {
     (name != "hooks").then(|| Signing::preset(name, secrets)).transpose().map_err(|errors| {
         let messages: Vec<String> = errors.into_iter().map(|error| error.message).collect();
         format!("the signing scheme `{name}` cannot be used: {}", messages.join("; ")).into()

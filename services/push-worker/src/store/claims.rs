@@ -3,8 +3,8 @@
 use super::claimed::Claimed;
 use super::events::Fetched;
 use super::{
-    CANCEL, CANCEL_ERASED, CLAIM_DUE, CONFIRM, DEFINITIONS, DISABLE, Error, FAIL_UNSENT, FAN_OUT, FETCH_NEW,
-    GIVE_BACK, GIVE_BACK_UNKNOWN, LOCK_CURSORS, PICK, RECLAIM, WITH_WORK, failing,
+    CANCEL, CANCEL_ERASED, CLAIM_DUE, CONFIRM, DISABLE, Error, FAIL_UNSENT, FAN_OUT, FETCH_NEW, GIVE_BACK,
+    GIVE_BACK_UNKNOWN, LOAD_SUBSCRIPTIONS, LOCK_CURSORS, PICK, RECLAIM, WITH_WORK, failing,
 };
 use crate::work::window::{Baseline, Window};
 use futures_util::future::join_all;
@@ -31,7 +31,7 @@ pub struct Pick<'a> {
     pub only_proven: bool,
 }
 
-/// A row of `subscription_definitions`.
+/// A row of `subscription_settings`.
 #[derive(Debug, Clone, FromRow)]
 pub struct StoredSubscription {
     pub id: SubscriptionId,
@@ -260,7 +260,7 @@ pub async fn take(
         ));
     }
     if !take.to_load.is_empty() {
-        loaded.push(query!(connection.statement(DEFINITIONS).await?, take.to_load));
+        loaded.push(query!(connection.statement(LOAD_SUBSCRIPTIONS).await?, take.to_load));
     }
     connection.statement(CONFIRM).await?;
     let picked: Vec<&SubscriptionId> = take.quotas.iter().map(|quota| &quota.picked.id).collect();

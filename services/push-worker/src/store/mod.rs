@@ -45,7 +45,7 @@ pub const DAY_STATEMENTS: &[DaySql] = &[FAN_OUT, FETCH_EVENTS, FETCH_NEW];
 hooks_core::statements! {
     PICK = include_str!("pick.sql");
     WITH_WORK = include_str!("with_work.sql");
-    DEFINITIONS = include_str!("definitions.sql");
+    LOAD_SUBSCRIPTIONS = include_str!("load_subscriptions.sql");
     CLAIM_DUE = include_str!("claim_due.sql");
     RECLAIM = include_str!("reclaim.sql");
     /// Which of the subscriptions $1 are active. Runs after a claim was committed, right before sending (L8).

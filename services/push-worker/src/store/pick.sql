@@ -74,7 +74,7 @@ left join (
     from chosen c
     cross join lateral (
         select id, source, version, max_in_flight, ordered, rate, read_at, 'transform' = any(encrypted_names) as has_script
-        from hooks_relay.subscription_definitions
+        from hooks_relay.subscription_settings
         where id = c.subscription_id offset 0
     ) s
 ) p on true

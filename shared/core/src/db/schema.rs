@@ -11,7 +11,7 @@ pub const PROTOCOL_VERSION: i32 = 1;
 /// What to do about a database that a build from before the first release has created.
 pub const EARLIER_BUILD: &str = "the database is from an earlier build of hooks, and cannot be upgraded. To start again \
     without its data, drop the database, create it again, and run `hooksctl migrate`. With Compose, run \
-    `docker compose down --volumes`, then `docker compose up`. With `hooksctl dev`, run `rm -r $(realpath .hooks/pg)`";
+    `docker compose down --volumes`, then `docker compose up`. With `hooksctl dev`, run `rm -r \"$(realpath .hooks/pg)\"`";
 
 /// Whether that is the case. Those builds had their own version numbers, first in `public`, and no repeatable files. This
 /// reads only the catalog, so it needs no rights. An application's table `schema_versions` does not count.

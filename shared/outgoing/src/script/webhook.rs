@@ -1,13 +1,12 @@
 //! What a script may see of a request.
 
 use super::protocol::{Event, HeaderMap};
+use crate::plan::CREDENTIAL_HEADERS;
 use crate::sub_path::{SubPath, is_masked, pairs};
 use hooks_http1::{Header, Request, forwarded_headers};
 use serde_json::{Map, Value, json};
 use url::Url;
 
-/// Withheld whatever [`Input::is_credential`] says.
-const CREDENTIAL_HEADERS: [&str; 2] = ["authorization", "cookie"];
 pub const CONTENT_TYPE: &str = "content-type";
 pub const CONTENT_ENCODING: &str = "content-encoding";
 
