@@ -261,7 +261,7 @@ async fn show_text(
     facts(&[
         ("Received", time(stored.received_at)),
         ("Request", printable(&format!("{} {}", stored.method, stored.path))),
-        ("Provider's id", printable(&stored.delivery_id)),
+        ("Provider id", printable(&stored.delivery_id)),
         ("Event id", printable(&stored.event_id)),
         ("Body", size(message.body_bytes())),
         ("SHA-256", printable(&stored.body_sha256)),

@@ -249,7 +249,7 @@ demo/1  order.paid
 
 Received       hh:mm:ss
 Request        POST /ingest/demo
-Provider's id  one
+Provider id    one
 Event id       evt_ID
 Body           33 B
 SHA-256        SHA
