@@ -25,14 +25,14 @@ jobs:
       matrix:
         include:
           - steps: format workflows dependencies lint
-          - steps: tests
+          - steps: tests scale
           - steps: programs guides destinations sources failover download bench release
           - steps: browser api clients
           - steps: containers
     steps:
       - uses: actions/checkout@v4
         with:
-          # The upgrade scenario builds an earlier commit.
+          # The upgrade scenario builds the last release.
           fetch-depth: 0
       - uses: Swatinem/rust-cache@v2
         with:

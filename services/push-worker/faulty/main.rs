@@ -3,7 +3,7 @@
 //! * `abort`: the process aborts when it sends a body that contains `poison`.
 //! * `panic`: the sender panics on such a body.
 //! * `unsent`: names that end in `.slow` never resolve.
-//! * `old`: the worker uses the first claim protocol, which knows no filters.
+//! * `old`: the worker uses an older claim protocol than the database.
 //! * `ahead`, `behind`: the clock is wrong by five minutes.
 
 use futures_util::future::BoxFuture;
@@ -13,9 +13,8 @@ use hooks_core::service::{self, Addresses};
 use hooks_core::{Clock, Config};
 use hooks_http1::destination::Resolver;
 use hooks_push_worker::app;
+use hooks_push_worker::attempt::sender::{Outgoing, Response, SendError, Sender};
 use hooks_push_worker::dependencies::Dependencies;
-use hooks_push_worker::outgoing::Outgoing;
-use hooks_push_worker::sender::{Response, SendError, Sender};
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use time::OffsetDateTime;
@@ -23,7 +22,7 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 fn main() -> std::process::ExitCode {
-    hooks_transform::run_if_child();
+    hooks_outgoing::script::run_if_child();
     run_parent()
 }
 
@@ -49,7 +48,7 @@ fn faulty(dependencies: Dependencies) -> Dependencies {
             }
         }
         "unsent" => Dependencies { resolver: Arc::new(Slow(dependencies.resolver.clone())), ..dependencies },
-        "old" => Dependencies { protocol: 1, ..dependencies },
+        "old" => Dependencies { protocol: 0, ..dependencies },
         "ahead" => {
             Dependencies { clock: Clock::fixed(OffsetDateTime::now_utc() + minutes).0, ..dependencies }
         }

@@ -9,9 +9,6 @@ use utoipa::openapi::RefOr;
 use utoipa::openapi::schema::{ArrayBuilder, ObjectBuilder, OneOfBuilder, Schema, Type};
 use utoipa::{IntoParams, PartialSchema, ToSchema};
 
-/// What the inspector shows in place of a credential.
-pub const MASK: &str = "••••••••";
-
 /// The parameters of `GET /api/events`.
 #[derive(Debug, Clone, Default, Serialize, Deserialize, IntoParams)]
 #[serde(default)]
@@ -24,7 +21,7 @@ pub struct EventQuery {
     /// Only events of this type.
     #[serde(rename = "type")]
     pub event_type: Option<String>,
-    /// Only the event with this id, either the provider's delivery id or the event id.
+    /// Only the event with this id, either the provider's id or the event id.
     pub delivery_id: Option<String>,
     /// Only events whose push deliveries are in this state.
     #[param(inline)]
@@ -93,7 +90,7 @@ pub struct LiveEventQuery {
     /// Only events of this type.
     #[serde(rename = "type")]
     pub event_type: Option<String>,
-    /// Only the event with this id, either the provider's delivery id or the event id.
+    /// Only the event with this id, either the provider's id or the event id.
     pub delivery_id: Option<String>,
     /// Received at or after this time (RFC 3339).
     #[param(inline)]
@@ -127,7 +124,7 @@ pub struct EventSummary {
     /// Number of the event within its source. Later events have higher numbers; numbers may be skipped.
     pub sequence: i64,
     pub event_id: String,
-    /// The provider's delivery id, or `event_id` if there is none.
+    /// The provider's id, or `event_id` if there is none.
     pub delivery_id: String,
     pub event_type: Option<String>,
     pub received_at: Timestamp,
@@ -155,7 +152,7 @@ impl From<EventSummary> for subscribe::EventSummary {
             event_id: event.event_id,
             sequence: event.sequence,
             method: event.method,
-            path: event.path.replace(MASK, "***"),
+            path: event.path,
             event_type: event.event_type,
             body_bytes: event.body_bytes,
             body_sha256: event.body_sha256,
@@ -207,7 +204,7 @@ pub struct EventDetail {
     /// Number of the event within its source. Later events have higher numbers; numbers may be skipped.
     pub sequence: i64,
     pub event_id: String,
-    /// The provider's delivery id, or `event_id` if there is none.
+    /// The provider's id, or `event_id` if there is none.
     pub delivery_id: String,
     pub event_type: Option<String>,
     pub received_at: Timestamp,

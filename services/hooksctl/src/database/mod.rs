@@ -1,14 +1,14 @@
 //! Connects to the database and explains its errors.
 
-mod conversion;
 pub mod migrations;
+mod repeatable;
 pub mod roles;
 pub mod sources;
 pub mod store;
 
-use crate::client::database_not_running;
-use crate::dev::discovery::DevFolder;
+use crate::discovery::DevFolder;
 use crate::error::CommandError;
+use crate::output::{own_command, with_commands};
 use anyhow::Result;
 use hooks_core::db::{
     Connection, ConnectionOptions, Failure, SchemaState, Target, check_schema, connect as open, describe,
@@ -60,7 +60,11 @@ pub async fn connect(options: ConnectionOptions) -> Result<Connection> {
 pub async fn connect_to(target: &Target, options: ConnectionOptions) -> Result<Connection> {
     let place = target.describe();
     open(target, &options).await.map_err(|error| {
-        CommandError::unreachable(format!("the database at {place} cannot be used: {error}")).into()
+        let why = format!("the database at {place} cannot be used: {error}");
+        match error.is_of_earlier_build() {
+            true => CommandError::rejected(why).into(),
+            false => CommandError::unreachable(why).into(),
+        }
     })
 }
 
@@ -86,4 +90,11 @@ pub fn failed(error: tokio_postgres::Error) -> anyhow::Error {
         .into(),
         _ => CommandError::failed(format!("the database rejects the statement: {}", describe(&error))).into(),
     }
+}
+
+/// The error if the database of `hooksctl dev` does not run.
+fn database_not_running() -> CommandError {
+    let another = format!("HOOKS_DATABASE_URL=postgres://… {}", own_command());
+    let commands = [("start it", "hooksctl dev"), ("or use another", another.as_str())];
+    CommandError::unreachable(with_commands("the relay is not running", &commands))
 }

@@ -1,8 +1,8 @@
 //! Decides what to do after an attempt. One event must not hold back the others for long: an application that was down
 //! for a while rejects old signatures, however often they are sent.
 
-use super::forwarder::{Attempt, AttemptResult};
-use crate::client::target::TargetError;
+use super::{Attempt, AttemptResult};
+use crate::client::receiver::TargetError;
 use std::time::Duration;
 
 /// Limits for an event that the target cannot process now: the number of attempts, and the time for all of them.

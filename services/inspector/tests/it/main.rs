@@ -2,7 +2,6 @@
 
 mod access;
 mod access_table;
-mod at_scale;
 mod audit;
 mod bodies;
 mod credentials;
@@ -15,7 +14,6 @@ mod event_pages;
 mod events;
 mod export;
 mod help;
-mod layers;
 mod link;
 mod live;
 mod managed_sources;

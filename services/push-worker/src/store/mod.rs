@@ -1,13 +1,15 @@
 //! The statements of the worker. Each `.sql` file describes its preconditions and locks.
 
+mod claimed;
 mod claims;
 mod events;
 mod filters;
 mod health;
 mod results;
-mod testing;
+mod test_requests;
 
-pub use claims::{Claimed, Lease, Pick, Picked, Quota, Reclaimed, StoredDefinition, Take, Taken};
+pub use claimed::Claimed;
+pub use claims::{Lease, Pick, Picked, Quota, Reclaimed, StoredSubscription, Take, Taken};
 pub use claims::{
     cancel, cancel_erased, confirm, disable_unusable, fail_unsent, give_back, give_back_unknown, pick,
     reclaim, take, with_work,
@@ -19,8 +21,9 @@ pub use filters::{
 };
 pub use health::{Health, LastFailure, failing_longest, report_incident, save_windows, update_health};
 pub use results::{Recorded, Row, record};
-pub use testing::{Test, finish_test, postpone_test, start_tests};
+pub use test_requests::{FinishedTest, Test, finish_test, postpone_test, start_tests};
 
+use hooks_api::SubscriptionId;
 use hooks_core::db::{Connection, DaySql, FromRow, transaction};
 use hooks_core::ids;
 
@@ -42,7 +45,7 @@ pub const DAY_STATEMENTS: &[DaySql] = &[FAN_OUT, FETCH_EVENTS, FETCH_NEW];
 hooks_core::statements! {
     PICK = include_str!("pick.sql");
     WITH_WORK = include_str!("with_work.sql");
-    DEFINITIONS = include_str!("definitions.sql");
+    LOAD_SUBSCRIPTIONS = include_str!("load_subscriptions.sql");
     CLAIM_DUE = include_str!("claim_due.sql");
     RECLAIM = include_str!("reclaim.sql");
     /// Which of the subscriptions $1 are active. Runs after a claim was committed, right before sending (L8).
@@ -104,7 +107,7 @@ hooks_core::statements! {
     ANNOUNCE = "select hooks_relay.append_system_event($1, $2, $3, $4, $5, $6) as number";
     /// Finds counted events that may be stored now.
     SUPPRESSED =
-        "select subscription_id as subscription, kind, details->>'reason' as reason from hooks_relay.system_notices
+        "select subject as subscription, kind, details->>'reason' as reason from hooks_relay.system_notices
          where suppressed > 0 and announced_at < now() - interval '1 minute'
          limit 100";
 }
@@ -113,7 +116,7 @@ hooks_core::statements! {
 /// their cursor rows are locked first, as everybody does.
 async fn failing<T>(
     connection: &Connection,
-    subscriptions: &[&str],
+    subscriptions: &[&SubscriptionId],
     statement: impl Future<Output = Result<T, Error>>,
 ) -> Result<T, Error> {
     if subscriptions.is_empty() {
@@ -148,7 +151,7 @@ pub async fn depth(connection: &Connection) -> Result<Depth, Error> {
 /// report was only counted.
 pub async fn announce(
     connection: &Connection,
-    subscription: &str,
+    subscription: &SubscriptionId,
     kind: &str,
     details: Option<&serde_json::Value>,
     happened: i32,
@@ -164,7 +167,7 @@ pub async fn announce(
 /// A report that was counted but not stored yet.
 #[derive(Debug, FromRow)]
 pub struct Suppressed {
-    pub subscription: String,
+    pub subscription: SubscriptionId,
     pub kind: String,
     pub reason: Option<String>,
 }

@@ -3,6 +3,7 @@
 
 use super::connection::Access;
 use super::hosts::Server;
+use super::schema::IS_OF_EARLIER_BUILD;
 use super::silence::Watchdog;
 use super::url::Role;
 use super::{CHANNEL, ConnectError, Connection, ConnectionOptions, HostError, Target};
@@ -15,6 +16,7 @@ use tokio_postgres::{AsyncMessage, Client, Error, SimpleQueryMessage};
 
 /// How long a dropped connection may take to send what it has, and to say goodbye.
 const LINGER: Duration = Duration::from_secs(1);
+const ACCESS: &str = "select case when pg_catalog.pg_is_in_recovery() then 'standby' else pg_catalog.current_setting('transaction_read_only') end";
 
 /// The payloads of notifications. Unbounded, because the connection must never wait for its reader.
 pub type Notifications = mpsc::UnboundedReceiver<String>;
@@ -79,7 +81,7 @@ async fn search(
                     }
                     if is_standby { HostError::Standby } else { HostError::ReadOnly }
                 }
-                Ok(Err(error)) => HostError::Rejected(error),
+                Ok(Err(error)) => error,
                 Err(_) => {
                     hosts.was_silent(&server);
                     HostError::Silent(limit)
@@ -96,9 +98,9 @@ async fn open(
     target: &Target,
     server: &Server,
     options: &ConnectionOptions,
-) -> Result<(Connection, Notifications), Error> {
-    let (client, mut driver) =
-        target.config(server, options.application_name).connect(target.tls.clone()).await?;
+) -> Result<(Connection, Notifications), HostError> {
+    let config = target.config(server, options.application_name);
+    let (client, mut driver) = config.connect(target.tls.clone()).await.map_err(HostError::Rejected)?;
     let (notify, notifications) = mpsc::unbounded_channel();
     let (in_use, dropped) = oneshot::channel::<()>();
     let drive = async move {
@@ -131,22 +133,38 @@ async fn open(
             () = linger => {}
         }
     });
-    let access = access(&client, &options.settings()).await?;
+    let begin = format!("{}; {IS_OF_EARLIER_BUILD}; {ACCESS}", options.settings());
+    let answers = client.simple_query(&begin).await.map_err(HostError::Rejected)?;
+    let [access, is_of_earlier_build] = last_answers(&answers);
+    // Without a connection, no task of any program can change that database.
+    if is_of_earlier_build == "t" {
+        return Err(HostError::EarlierBuild);
+    }
+    let access = parse_access(access);
     let watchdog = Watchdog::new(target, server, options, task.abort_handle(), in_use);
     Ok((Connection::new(client, watchdog, access), notifications))
 }
 
-/// Asks what the server allows. Runs the statements `before` in the same round trip.
-pub(super) async fn access(client: &Client, before: &str) -> Result<Access, Error> {
-    let asked = "select pg_catalog.pg_is_in_recovery(), pg_catalog.current_setting('transaction_read_only')";
-    let messages = client.simple_query(&format!("{before}; {asked}")).await?;
-    let last_row = messages.iter().rev().find_map(|message| match message {
-        SimpleQueryMessage::Row(row) => Some([0, 1].map(|column| row.try_get(column).ok().flatten())),
+/// Asks what the server allows.
+pub(super) async fn access(client: &Client) -> Result<Access, Error> {
+    let answers = client.simple_query(ACCESS).await?;
+    let [access] = last_answers(&answers);
+    Ok(parse_access(access))
+}
+
+fn parse_access(answer: &str) -> Access {
+    match answer {
+        "standby" => Access::Standby,
+        "on" => Access::ReadOnly,
+        _ => Access::Writable,
+    }
+}
+
+/// The values of the last rows, from the last one backwards.
+fn last_answers<const N: usize>(messages: &[SimpleQueryMessage]) -> [&str; N] {
+    let mut values = messages.iter().rev().filter_map(|message| match message {
+        SimpleQueryMessage::Row(row) => row.try_get(0).ok().flatten(),
         _ => None,
     });
-    Ok(match last_row {
-        Some([Some("t"), _]) => Access::Standby,
-        Some([_, Some("on")]) => Access::ReadOnly,
-        _ => Access::Writable,
-    })
+    std::array::from_fn(|_| values.next().unwrap_or_default())
 }

@@ -1,6 +1,7 @@
 //! Classifies database errors by what the caller can do about them.
 
-use super::describe;
+use super::schema::EARLIER_BUILD;
+use crate::logging::printable;
 use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
@@ -43,6 +44,8 @@ pub enum HostError {
     Standby,
     #[error("the server is not a standby")]
     NotStandby,
+    #[error("{EARLIER_BUILD}")]
+    EarlierBuild,
 }
 
 /// Why no host gave a connection: each host with its reason. Cheap to clone.
@@ -77,6 +80,11 @@ impl ConnectError {
             &SqlState::PROTOCOL_VIOLATION => error.message().ends_with("authentication failed"),
             code => code.code().starts_with("28"),
         })
+    }
+
+    /// Whether the database is from a build that this one cannot upgrade.
+    pub fn is_of_earlier_build(&self) -> bool {
+        self.0.iter().any(|(_, failure)| matches!(failure, HostError::EarlierBuild))
     }
 
     /// Whether the primary is read-only, or every host is a standby.
@@ -116,7 +124,7 @@ impl StoreError {
     /// Whether this can end without a change to the relay's settings, rights or schema, as it does in a failover.
     pub fn is_outage(&self) -> bool {
         match self {
-            StoreError::Connect(error) => !error.is_login_rejected(),
+            StoreError::Connect(error) => !error.is_login_rejected() && !error.is_of_earlier_build(),
             StoreError::Unusable(_) => false,
             _ => !matches!(self.failure(), Failure::BadValue | Failure::Other),
         }
@@ -189,4 +197,26 @@ fn is_io(error: &Error) -> bool {
         source = inner.source();
     }
     false
+}
+
+/// Describes a database error in one line: the message of the server with its SQLSTATE, or the cause on the client.
+pub fn describe(error: &tokio_postgres::Error) -> String {
+    use std::error::Error as _;
+    match error.as_db_error() {
+        // The owner of an application's database can raise any message.
+        Some(server) => format!("{} (SQLSTATE {})", printable(server.message(), 1000), server.code().code()),
+        None if error.is_closed() => "the server closed the connection, or stopped responding".to_owned(),
+        None => match error.source() {
+            Some(source) if source.to_string().contains("CaUsedAsEndEntity") => format!(
+                "{error}: the server's certificate is self-signed; use one that an authority has signed, or sslmode=require"
+            ),
+            Some(source) if source.to_string().contains("peer certificate") => {
+                format!(
+                    "{error}: {source}; check the host name, and that sslrootcert names the server's authority"
+                )
+            }
+            Some(source) => format!("{error}: {source}"),
+            None => error.to_string(),
+        },
+    }
 }

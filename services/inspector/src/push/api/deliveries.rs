@@ -1,11 +1,10 @@
 //! Lists, shows, replays and cancels deliveries.
 
 use super::subscriptions::old_signature;
-use crate::event_log::schemes::MASK;
-use crate::http::RequestContext;
 use crate::http::caller::VisibleSources;
 use crate::http::error::Error;
 use crate::http::{Json, NoContent, Query, paging};
+use crate::http::{RequestContext, period_start};
 use crate::push::deliveries::{self, Filter};
 use crate::push::store;
 use crate::push::store::deliveries::DeliveryFilter;
@@ -15,6 +14,7 @@ use hooks_api::push::{
 use hooks_api::{DeliveryId, DeliveryState, Page, Timestamp};
 use hooks_core::db::Connection;
 use hooks_http1::destination::origin;
+use hooks_verify::mask::Secrets;
 
 /// Where a page begins: the sequence in lists of one subscription, else the id.
 type Key = (Option<i64>, Option<DeliveryId>);
@@ -46,7 +46,7 @@ pub async fn page(context: &RequestContext, query: DeliveryQuery) -> Result<Page
         subscription: subscription.as_ref().map(|(id, source)| (id, source.as_str())),
         sources: sources.as_deref(),
         state: query.state,
-        from: paging::period_start(query.last.as_deref(), query.from.map(Into::into))?,
+        from: period_start(query.last.as_deref(), query.from.map(Into::into))?,
         until: query.until.map(Into::into),
         before_sequence: before.0,
         before_id: before.1.as_ref(),
@@ -96,14 +96,13 @@ pub async fn details(
 fn as_seen(context: &RequestContext, mut detail: DeliveryDetail) -> DeliveryDetail {
     if !context.caller.is_admin() {
         for attempt in &mut detail.attempt_history {
-            // Many servers repeat the path in their error pages, in any encoding, so its parts are masked one by one.
             let url = std::mem::take(&mut attempt.url);
             attempt.url = origin(&url);
-            let parts = url.splitn(4, '/').nth(3).unwrap_or_default().split(['/', '?', '&', '=']);
             if let Some(response) = &mut attempt.response {
-                parts
-                    .filter(|part| part.len() >= 6)
-                    .for_each(|part| response.0 = response.0.replace(part, MASK));
+                // Many servers repeat the path in their error pages.
+                let mut secrets = Secrets::default();
+                secrets.add_target(url.splitn(4, '/').nth(3).unwrap_or_default());
+                response.0 = secrets.mask(&response.0);
             }
         }
     }
@@ -186,7 +185,7 @@ pub async fn bulk_cancel(
     Json(input): Json<BulkCancel>,
 ) -> Result<Json<BulkCancelResult>, Error> {
     if input.subscription.is_empty() {
-        return Err(Error::invalid("subscription is required"));
+        return Err(Error::invalid("subscription: is required"));
     }
     let (from, until) = (input.from.map(|at| at.0), input.until.map(|at| at.0));
     let db = context.connection().await?;

@@ -1,0 +1,154 @@
+-- Sources: their secrets, the revision of managed sources (ADR 24), and outboxes.
+
+create or replace view hooks_relay.captured_secrets as
+select source, captured as sealed, captured_at, renewable_until from hooks_relay.source_secrets
+where captured is not null;
+
+-- What every service may know about managed sources.
+create or replace view hooks_relay.managed_sources as
+select s.name, s.version, s.verifier, s.settings, s.created_at, s.deleted_at, s.problem,
+    coalesce(k.signing_until, '{}') as secrets_until, k.verify_token is not null as has_verify_token
+from hooks_relay.sources s
+left join hooks_relay.source_secrets k on k.source = s.name
+where s.verifier is not null;
+
+-- What is wrong with each outbox that ingest knows or that is `configured`. Ingest reports every five seconds.
+create or replace function hooks_relay.outbox_problems(configured text[]) returns table (name text, problem text)
+    language sql stable as $$
+    select name, case when o.seen_at > now() - interval '30 seconds' then o.problem
+        else 'ingest does not report on it: check that ingest runs with this outbox, and read its log' end
+    from hooks_relay.outboxes o
+    full join unnest(configured) as c (name) using (name)
+$$;
+
+-- Revisions and versions ----------------------------------------------------------------------------------------------
+
+-- Updates and deletions call this before their statement, so that they lock the revision before any row.
+create or replace function hooks_relay.raise_source_revision() returns trigger
+language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
+begin
+    update hooks_relay.source_revision set revision = revision + 1, change_id = gen_random_uuid();
+    perform pg_notify('hooks', '!sources');
+    return new;
+end
+$$;
+revoke execute on function hooks_relay.raise_source_revision from public;
+create or replace trigger raise_revision_on_insert before insert on hooks_relay.sources
+for each row when (new.verifier is not null) execute function hooks_relay.raise_source_revision();
+create or replace trigger raise_revision before update of name, verifier, settings, deleted_at or delete on hooks_relay.sources
+for each statement execute function hooks_relay.raise_source_revision();
+create or replace trigger raise_revision_on_insert before insert on hooks_relay.source_secrets
+for each row when (new.signing <> '{}' or new.verify_token is not null)
+execute function hooks_relay.raise_source_revision();
+create or replace trigger raise_revision before update of source, signing, signing_until, verify_token or delete
+on hooks_relay.source_secrets
+for each statement execute function hooks_relay.raise_source_revision();
+
+create or replace function hooks_relay.change_source() returns trigger
+language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
+begin
+    new.version := gen_random_uuid();
+    new.problem := null;
+    if new.deleted_at is not null then
+        new.expect_every := null;
+    end if;
+    return new;
+end
+$$;
+revoke execute on function hooks_relay.change_source from public;
+create or replace trigger change_source before update of verifier, settings, deleted_at on hooks_relay.sources
+for each row execute function hooks_relay.change_source();
+
+-- A deleted source keeps no secret. A captured secret is not bound to a verifier, so it does not outlive its own.
+create or replace function hooks_relay.drop_obsolete_secrets() returns trigger
+language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
+begin
+    if new.deleted_at is not null then
+        perform hooks_relay.erase_source_secrets(new.name);
+    else
+        update hooks_relay.source_secrets set captured = null, renewable_until = null, for_renewal = null
+        where source = new.name;
+    end if;
+    return null;
+end
+$$;
+revoke execute on function hooks_relay.drop_obsolete_secrets from public;
+create or replace trigger drop_obsolete_secrets after update of verifier, deleted_at on hooks_relay.sources
+for each row when (old.verifier is distinct from new.verifier or old.deleted_at is null and new.deleted_at is not null)
+execute function hooks_relay.drop_obsolete_secrets();
+
+create or replace function hooks_relay.change_source_secrets() returns trigger
+language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
+begin
+    update hooks_relay.sources set version = gen_random_uuid(), problem = null where name in (old.source, new.source);
+    return null;
+end
+$$;
+revoke execute on function hooks_relay.change_source_secrets from public;
+create or replace trigger add_secrets after insert on hooks_relay.source_secrets
+for each row when (new.signing <> '{}' or new.verify_token is not null)
+execute function hooks_relay.change_source_secrets();
+create or replace trigger change_secrets after update of source, signing, signing_until, verify_token or delete
+on hooks_relay.source_secrets
+for each row execute function hooks_relay.change_source_secrets();
+
+-- What the inspector may do with secrets, none of which it can read ---------------------------------------------------
+
+-- Waits for other changes of managed sources, and blocks them until the transaction ends.
+create or replace function hooks_relay.lock_sources() returns void
+language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
+begin
+    perform from hooks_relay.source_revision for update;
+end
+$$;
+revoke execute on function hooks_relay.lock_sources from public;
+
+-- Adds a secret and drops the expired ones. The others stay valid for at most `overlap_seconds`. Returns false and
+-- changes nothing if more than 10 would be valid (`MAX_SECRETS` in shared/core). A secret from a handshake has no
+-- expiry, so it is dropped only if there is no overlap.
+create or replace function hooks_relay.add_source_secret(source_name text, sealed bytea, overlap_seconds float8) returns bool
+language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
+declare
+    changed_at timestamptz;
+    kept bytea[];
+    kept_until timestamptz[];
+begin
+    perform hooks_relay.lock_sources();
+    changed_at := clock_timestamp();
+    select array_agg(old.secret order by old.place), array_agg(ends_at order by old.place) into kept, kept_until
+    from hooks_relay.source_secrets k,
+        unnest(k.signing, k.signing_until) with ordinality as old (secret, until, place),
+        least(old.until, changed_at + make_interval(secs => overlap_seconds)) as ends_at
+    where k.source = source_name and ends_at > changed_at;
+    if cardinality(kept) >= 10 then
+        return false;
+    end if;
+    insert into hooks_relay.source_secrets (source, signing, signing_until)
+    values (source_name, array_prepend(sealed, kept), array_prepend(null, kept_until))
+    on conflict (source) do update set signing = excluded.signing, signing_until = excluded.signing_until;
+    update hooks_relay.source_secrets set captured = null, renewable_until = null
+    where source = source_name and captured is not null and overlap_seconds = 0;
+    return true;
+end
+$$;
+revoke execute on function hooks_relay.add_source_secret from public;
+
+-- Replaces the verify token, or removes it (null).
+create or replace function hooks_relay.set_verify_token(source_name text, sealed bytea) returns void
+language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
+begin
+    insert into hooks_relay.source_secrets (source, verify_token) values (source_name, sealed)
+    on conflict (source) do update set verify_token = excluded.verify_token;
+end
+$$;
+revoke execute on function hooks_relay.set_verify_token from public;
+
+-- Erases every secret of a managed source, including those from handshakes and for renewing signatures.
+create or replace function hooks_relay.erase_source_secrets(source_name text) returns void
+language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
+begin
+    delete from hooks_relay.source_secrets k using hooks_relay.sources s
+    where k.source = source_name and s.name = k.source and s.verifier is not null;
+end
+$$;
+revoke execute on function hooks_relay.erase_source_secrets from public;

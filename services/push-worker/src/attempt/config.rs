@@ -1,0 +1,53 @@
+//! The parts of `hooks.yaml` that a reload replaces.
+
+use crate::attempt::sender::{HttpSender, Sender};
+use hooks_core::config::{Config, PushSettings};
+use hooks_core::service::StartError;
+use hooks_http1::destination::Policy;
+use std::sync::Arc;
+use tokio::sync::watch;
+
+/// Lets tests put their own sender around the real one.
+pub type WrapSender = dyn Fn(Arc<dyn Sender>) -> Arc<dyn Sender> + Send + Sync;
+
+/// One version of the configuration. A claim and its attempts use the same version to their end, so that the lease
+/// covers the timeout and the policy matches the proxy.
+#[derive(derive_more::Debug)]
+pub struct WorkerConfig {
+    /// `concurrency` and `max_connections` keep the values from the start.
+    pub push: PushSettings,
+    pub policy: Policy,
+    /// Has its own idle connections, so none outlives a change of the proxy.
+    #[debug(skip)]
+    pub sender: Arc<dyn Sender>,
+    /// For the links in system events.
+    pub public_url: Option<String>,
+    /// The paused sources of the file. Claims read those of managed sources from the table `sources`.
+    pub paused_sources: Vec<String>,
+}
+
+impl WorkerConfig {
+    /// # Errors
+    /// If the proxy or the destinations are invalid, or if TLS cannot be set up.
+    pub fn new(config: &Config, wrap_sender: &WrapSender) -> Result<Self, StartError> {
+        let paused = config.file_sources().values().filter(|source| source.paused);
+        Ok(Self {
+            push: config.push.clone(),
+            policy: config.push.policy()?,
+            sender: wrap_sender(Arc::new(HttpSender::new(&config.push)?)),
+            public_url: config.public_url.clone(),
+            paused_sources: paused.map(|source| source.name.clone()).collect(),
+        })
+    }
+}
+
+/// Follows reloads. Cheap to clone.
+#[derive(Debug, Clone)]
+pub struct LiveConfig(pub watch::Receiver<Arc<WorkerConfig>>);
+
+impl LiveConfig {
+    /// The newest configuration. Attempts use that of their subscription instead.
+    pub fn current(&self) -> Arc<WorkerConfig> {
+        self.0.borrow().clone()
+    }
+}

@@ -1,0 +1,134 @@
+//! Passes a subscription and a stored event to `hooks_outgoing`, which builds the request.
+
+use crate::attempt::credentials::{Credentials, Token};
+use crate::attempt::sender::Outgoing;
+use hooks_api::FieldError;
+use hooks_api::push::settings::Settings;
+use hooks_core::Secret;
+use hooks_core::event::Event;
+use hooks_outgoing::{Draft, Label, Plan, Signing};
+use hooks_verify::Locations;
+use time::OffsetDateTime;
+use url::Url;
+
+/// How to build and authenticate the requests of a subscription.
+#[derive(Debug)]
+pub struct Shape {
+    pub plan: Plan,
+    /// Where the source has or had its credentials.
+    locations: Locations,
+    pub credentials: Credentials,
+}
+
+impl Shape {
+    /// Takes decrypted settings, and the signing secrets with the newest first. Errors contain no secret.
+    pub fn new(settings: &Settings, secrets: Vec<Secret>, locations: Locations) -> Result<Self, FieldError> {
+        let Settings {
+            url,
+            signing,
+            preserve_method,
+            preserve_path,
+            forward_credentials,
+            keep_proxy_headers,
+            // Read by `Credentials`.
+            headers: _,
+            basic_auth: _,
+            oauth2: _,
+            tls: _,
+            // Read by other steps, or by the statements that claim.
+            name: _,
+            r#where: _,
+            resign: _,
+            max_in_flight: _,
+            rate: _,
+            ordered: _,
+            on_failure: _,
+            record_response: _,
+            retry: _,
+            transform: _,
+        } = settings;
+        let signing = parse_signing(signing, &secrets)?;
+        let credentials = Credentials::new(settings)?;
+        let plan = Plan {
+            url: Url::parse(url).map_err(|error| error.to_string())?,
+            preserve_method: *preserve_method,
+            preserve_path: *preserve_path,
+            forward_credentials: *forward_credentials,
+            keep_proxy_headers: *keep_proxy_headers,
+            headers: credentials.headers(),
+            signing,
+            secrets,
+        };
+        Ok(Self { plan, locations, credentials })
+    }
+
+    pub fn event<'a>(&'a self, event: &'a Event) -> hooks_outgoing::Event<'a> {
+        hooks_outgoing::Event {
+            source: &event.source,
+            sequence: event.sequence,
+            id: &event.event_id,
+            provider_id: event.delivery_id(),
+            event_type: event.event_type.as_deref(),
+            method: &event.method,
+            target: &event.target,
+            headers: &event.headers,
+            body: &event.body,
+            locations: &self.locations,
+        }
+    }
+
+    /// Fails if the event's path could lead outside the subscription's URL.
+    pub fn draft(&self, event: &Event) -> Result<Draft, FieldError> {
+        Draft::new(&self.event(event), &self.plan)
+            .map_err(|error| format!("preserve_path cannot be applied: {error}").into())
+    }
+
+    /// Adds credentials and signatures. Errors contain the name of the invalid part, but not its value.
+    pub fn finish(
+        &self,
+        draft: Draft,
+        token: Option<&Token>,
+        event: &Event,
+        label: Label<'_>,
+        now: OffsetDateTime,
+    ) -> Result<Outgoing, FieldError> {
+        let bearer = token.map(|token| token.value.expose());
+        let finished = draft.finish(&self.event(event), &self.plan, bearer, label, now);
+        let (url, request) = finished.map_err(|error| error.to_string())?;
+        Ok(Outgoing { url, request, tls: self.credentials.tls.clone(), erasure_check: None })
+    }
+}
+
+/// Reads the setting `signing`. With `hooks`, a request has only `X-Hooks-Signature`.
+fn parse_signing(name: &str, secrets: &[Secret]) -> Result<Option<Signing>, FieldError> {
+    (name != "hooks").then(|| Signing::preset(name, secrets)).transpose().map_err(|errors| {
+        let messages: Vec<String> = errors.into_iter().map(|error| error.message).collect();
+        format!("the signing scheme `{name}` cannot be used: {}", messages.join("; ")).into()
+    })
+}
+
+/// The URL for the history: without query, fragment, user and password, and not too long.
+pub fn without_query(url: &str) -> String {
+    let shown = match Url::parse(url) {
+        Ok(mut url) => {
+            url.set_query(None);
+            url.set_fragment(None);
+            let _ = url.set_username("");
+            let _ = url.set_password(None);
+            url.to_string()
+        }
+        Err(_) => url.split(['?', '#']).next().unwrap_or_default().to_owned(),
+    };
+    shown.chars().filter(|c| !c.is_control()).take(2000).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn url_in_history_has_no_query_or_user() {
+        assert_eq!(without_query("https://u:p@example.com:8443/a?token=x#y"), "https://example.com:8443/a");
+        assert_eq!(without_query("not a url?token=x"), "not a url");
+    }
+}
