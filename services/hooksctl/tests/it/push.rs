@@ -255,7 +255,9 @@ async fn disabled_subscription_shows_how_to_resume_it() {
     context.relay.store("one", b"{}").await;
     let disabled = async || {
         let shown = context.run(&["push", "show", "shop"]).await.expect_success().stdout;
-        if shown.contains("Disabled") { Ok(shown) } else { Err(shown) }
+        // The heading has the state. The note below it can be a moment ahead.
+        let heading = shown.lines().next().unwrap_or_default();
+        if heading.contains("Disabled") { Ok(shown) } else { Err(shown) }
     };
     let shown = until(TIMEOUT, "the subscription to be disabled", disabled).await;
     assert!(shown.contains("hooksctl push resume shop"), "{shown}");
