@@ -60,13 +60,8 @@ impl Outage {
         self.reject(source, &hub(id, id.as_bytes()), id.as_bytes()).await;
     }
 
-    /// Sends a GitHub webhook until it is accepted. On a busy machine, the short deadline can pass without an outage.
     async fn accept_github(&self, id: &str) -> i64 {
-        until(TIMEOUT, "the webhook to be accepted", async || {
-            let response = self.stage.post("hub", &hub(id, id.as_bytes()), id.as_bytes()).await;
-            if response.status == 200 { Ok(sequence(&response)) } else { Err(response.status) }
-        })
-        .await
+        self.stage.resend_until_accepted(&post("hub", &hub(id, id.as_bytes()), id.as_bytes())).await
     }
 
     async fn wait_for_held(&self, events: u32) {

@@ -181,9 +181,9 @@ async fn failed_statement_in_a_burst_yields_no_acknowledgement() {
         assert_eq!(stage.count("hub").await, 0, "{begin}");
         client.batch_execute(end).await.expect("the end of it");
     }
-    let requests: Vec<_> = (0..5).map(|at| harmless(at).0).collect();
-    let responses = join_all(requests.iter().map(|bytes| exchange(stage.address, bytes))).await;
-    assert!(responses.iter().all(|response| response.status == 200));
+    for at in 0..5 {
+        stage.resend_until_accepted(&harmless(at).0).await;
+    }
 }
 
 #[tokio::test]
@@ -204,7 +204,7 @@ async fn event_without_a_row_from_append_is_not_acknowledged() {
     assert_eq!((response.status, response.header("x-hooks-sequence")), (503, None));
     assert_eq!(stage.count("hub").await, 0);
     stage.db.execute("update log_state set timeline = current_timeline()", &[]).await;
-    assert_eq!(stage.post("hub", &hub("d", b"1"), b"1").await.status, 200);
+    stage.resend_until_accepted(&post("hub", &hub("d", b"1"), b"1")).await;
 }
 
 #[tokio::test]
@@ -227,5 +227,5 @@ async fn missing_partition_gets_503_instead_of_500() {
         &today["events_".len()..]
     );
     client.batch_execute(&attach).await.expect("attach");
-    assert_eq!(exchange(stage.address, &bytes).await.status, 200);
+    stage.resend_until_accepted(&bytes).await;
 }

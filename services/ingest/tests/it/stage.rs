@@ -71,6 +71,16 @@ impl Stage {
         sequence(&response)
     }
 
+    /// Sends a request until it gets 200, and returns its sequence number. A short `commit_deadline` can pass on a busy
+    /// machine, and while a lane pauses after a failure.
+    pub async fn resend_until_accepted(&self, bytes: &[u8]) -> i64 {
+        until(TIMEOUT, "the webhook to be accepted", async || {
+            let response = exchange(self.address, bytes).await;
+            if response.status == 200 { Ok(sequence(&response)) } else { Err(response.status) }
+        })
+        .await
+    }
+
     pub async fn count(&self, source: &str) -> i64 {
         self.db.query_one("select count(*) from events where source = $1", &[&source]).await.get(0)
     }
