@@ -1,9 +1,7 @@
 //! Starts and stops the service.
 
-use crate::budget::Budget;
 use crate::connections::Connections;
 use crate::dependencies::Dependencies;
-use crate::head::{self, TappedStream};
 use crate::lane::{LaneSettings, Lanes};
 use crate::metrics::Metrics;
 use crate::notifier::Notifier;
@@ -19,17 +17,15 @@ use crate::sources::{self, CurrentSources};
 use crate::state::Ingest;
 use crate::tokens::Tokens;
 use crate::webhook;
-use actix_http::{ConnectionType, HttpService};
-use actix_service::{ServiceFactoryExt, fn_service, map_config};
-use actix_web::dev::{AppConfig, Server, ServerHandle, Service as _};
-use actix_web::rt::net::TcpStream;
 use actix_web::{App, Responder, web};
 use hooks_api::overview::StoreProblem;
 use hooks_core::admin;
+use hooks_core::budget::Budget;
 use hooks_core::config::{self, Config};
 use hooks_core::db::Target;
 use hooks_core::dev::is_development;
 use hooks_core::sealed::Keyring;
+use hooks_core::server::{Options, Server};
 use hooks_core::service::{self, Addresses, Reloaded, Skeleton, StartError};
 use hooks_core::sources::LiveSources;
 use hooks_core::spans::Spans;
@@ -43,6 +39,10 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 const ABOUT: &str = "This is the ingest service of hooks. Providers send webhooks to /ingest/<source>.\n";
 /// How long open requests and held webhooks may take after SIGTERM. The grace periods in `deploy/` are longer.
 const DRAIN_SECONDS: u64 = 20;
+/// The memory for connections without a verified request: about 5,000 idle ones, or 250 that upload large bodies.
+const STRANGER_BYTES: u64 = 128 << 20;
+/// How many large bodies are verified at once, at most. Each can take a few megabytes beside the budget.
+const MAX_PROCESSORS: usize = 4;
 
 /// The running service.
 #[derive(Debug)]
@@ -51,14 +51,13 @@ pub struct Running {
     sources: CurrentSources,
     live: LiveSources,
     rows: SourceRows,
-    server: ServerHandle,
+    server: Server,
     movers: Movers,
     lanes: tokio::task::JoinHandle<()>,
     /// Makes the lanes drop what they have not stored.
     abandon: DropGuard,
     draining: DropGuard,
     spans: Spans,
-    serving: tokio::task::JoinHandle<std::io::Result<()>>,
 }
 
 /// Starts the service with its real dependencies.
@@ -80,7 +79,6 @@ pub async fn build(
     sources::check(&config)?;
     let keys = Keyring::from_env(&|name| std::env::var(name).ok())?;
     let target = Target::primary(&config)?;
-    service::raise_descriptors();
 
     let connections = Connections::new(&target, &config.ingest);
     let pool = connections.general;
@@ -144,27 +142,28 @@ pub async fn build(
             Level::Debug
         },
         tokens: Tokens::new(connections.known_tokens, connections.unknown_tokens),
-        processors: Arc::new(Semaphore::new(std::thread::available_parallelism().map_or(1, usize::from))),
+        processors: Arc::new(Semaphore::new(
+            std::thread::available_parallelism().map_or(1, usize::from).min(MAX_PROCESSORS),
+        )),
     };
 
     tokio::spawn(ready::watch(pool.clone(), rows.clone(), skeleton.readiness.clone(), stopping));
     let movers = Movers::start(ingest.clone(), pool, &config).await?;
     let drained = CancellationToken::new();
     let draining = drained.clone().drop_guard();
-    recover::start(direct, ingest.clone(), drained.clone())?;
-    let server = serve(listener, ingest, drained).map_err(|error| skeleton.cannot_serve(error))?;
+    recover::start(direct, ingest.clone(), drained)?;
+    let server = serve(listener, &skeleton, ingest).map_err(|error| skeleton.cannot_serve(error))?;
     Ok(Running {
         skeleton,
         sources,
         live,
         rows,
-        server: server.handle(),
+        server,
         movers,
         lanes: storing,
         abandon: abandon.drop_guard(),
         draining,
         spans: dependencies.spans,
-        serving: tokio::spawn(server),
     })
 }
 
@@ -181,65 +180,19 @@ fn follow(skeleton: &mut Skeleton, live: &LiveSources, sources: CurrentSources, 
     });
 }
 
-/// Builds the HTTP server. actix's `HttpServer` does not accept a custom stream, and the tap needs one.
-fn serve(
-    listener: std::net::TcpListener,
-    ingest: Ingest,
-    draining: CancellationToken,
-) -> std::io::Result<Server> {
+fn serve(listener: std::net::TcpListener, skeleton: &Skeleton, ingest: Ingest) -> std::io::Result<Server> {
     let data = web::Data::new(ingest);
-    let server = actix_server::Server::build()
-        .disable_signals()
-        .shutdown_timeout(DRAIN_SECONDS)
-        .listen("ingest", listener, move || {
-            let data = data.clone();
-            let (stopping, draining) = (draining.clone(), draining.clone());
-            let app = move || {
-                let stopping = stopping.clone();
-                App::new()
-                    .app_data(data.clone())
-                    // Claim the head of every request, even if no route matches. Otherwise the next request gets it.
-                    .wrap_fn(move |request, service| {
-                        let handling = head::attach(request.request());
-                        let upgrade = request.head().upgrade();
-                        let (responding, stopping) = (service.call(request), stopping.clone());
-                        async move {
-                            let mut response = responding.await?;
-                            // actix closes the connection after an upgrade that it did not accept. Tell the client.
-                            if upgrade || stopping.is_cancelled() {
-                                response.response_mut().head_mut().set_connection_type(ConnectionType::Close);
-                            }
-                            drop(handling);
-                            Ok(response)
-                        }
-                    })
-                    // A pattern for the source would cost a regular expression per request.
-                    .service(web::scope("/ingest").default_service(web::to(webhook::ingest)))
-                    .route("/", web::get().to(async || ABOUT))
-                    .route("/healthz", web::get().to(healthz))
-                    .route("/publish/{source}", web::post().to(publish::publish))
-            };
-            fn_service(move |stream: TcpStream| {
-                let draining = draining.clone();
-                async move {
-                    let peer = stream.peer_addr().ok();
-                    let _ = stream.set_nodelay(true);
-                    Ok::<_, actix_http::error::DispatchError>((TappedStream::new(stream, draining), peer))
-                }
-            })
-            .and_then(
-                HttpService::build()
-                    .keep_alive(Duration::from_secs(75))
-                    .client_request_timeout(Duration::from_secs(15))
-                    .client_disconnect_timeout(Duration::from_secs(5))
-                    .on_connect_ext(|stream: &TappedStream, data| {
-                        data.insert(stream.tap());
-                    })
-                    .h1(map_config(app(), |()| AppConfig::default())),
-            )
-        })?
-        .run();
-    Ok(server)
+    let options =
+        Options { drain_seconds: DRAIN_SECONDS, ..Options::public(&skeleton.metrics, STRANGER_BYTES) };
+    Server::start(listener, options, move || {
+        App::new()
+            .app_data(data.clone())
+            // A pattern for the source would cost a regular expression per request.
+            .service(web::scope("/ingest").default_service(web::to(webhook::ingest)))
+            .route("/", web::get().to(async || ABOUT))
+            .route("/healthz", web::get().to(healthz))
+            .route("/publish/{source}", web::post().to(publish::publish))
+    })
 }
 
 /// Also tells `hooksctl doctor` why events cannot be stored. The database cannot, if ingest does not reach it.
@@ -287,10 +240,8 @@ impl service::Running for Running {
     async fn stop(mut self) {
         let deadline = Instant::now() + Duration::from_secs(DRAIN_SECONDS);
         self.skeleton.readiness.stop();
-        let stopped = self.server.stop(true);
         self.draining.token().cancel();
-        stopped.await;
-        let _ = self.serving.await;
+        self.server.stop().await;
         self.movers.stop().await;
         // The server and the movers held the last clones of `Lanes`, so the lanes now end as soon as their queue is
         // empty.

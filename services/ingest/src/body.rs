@@ -1,14 +1,18 @@
 //! Reads a request body and enforces the source's size limit, the process's memory budget and a minimum rate.
 
-use crate::budget::{Cut, Reservation};
-use actix_web::web::{Bytes, BytesMut, Payload};
+use actix_web::web::{Bytes, Payload};
 use futures_util::StreamExt;
+use hooks_core::budget::{Cut, Reservation};
+use memmap2::{MmapMut, MmapOptions};
 use std::time::Duration;
 use tokio::time::{Instant, timeout_at};
 
 /// Time allowed for a body, plus one second for every [`BYTES_PER_SECOND`] received.
 const GRACE: Duration = Duration::from_secs(10);
 const BYTES_PER_SECOND: u64 = 64 * 1024;
+/// Larger bodies get their memory from the kernel. The heap is faster, but a buffer that grows there is copied, and the
+/// allocator keeps what was freed. Uploads then took twice the budget.
+const MAX_HEAP_BYTES: usize = 128 << 10;
 
 /// Why a body could not be read.
 #[derive(Debug, PartialEq, Eq)]
@@ -41,7 +45,9 @@ pub async fn read(
         return Err(BodyError::TooLarge { limit });
     }
     let began = Instant::now();
-    let mut body = BytesMut::with_capacity(declared.unwrap_or(0).min(64 * 1024) as usize);
+    let mut body = Buffer::Heap(Vec::new());
+    // actix ignores `Content-Length` after `Upgrade: websocket`.
+    let limit = declared.unwrap_or(limit);
     loop {
         let due = began + GRACE + Duration::from_secs(body.len() as u64 / BYTES_PER_SECOND);
         match timeout_at(due, payload.next()).await {
@@ -52,9 +58,72 @@ pub async fn read(
                 if body.len() as u64 + chunk.len() as u64 > limit {
                     return Err(BodyError::TooLarge { limit });
                 }
-                memory.grow(chunk.len() as u64)?;
-                body.extend_from_slice(&chunk);
+                body.append(&chunk, limit as usize, memory)?;
             }
         }
     }
+}
+
+/// A body that takes the memory that its reservation says.
+enum Buffer {
+    Heap(Vec<u8>),
+    /// As long as the body can become. Only the pages that were written take memory, and only until this is dropped.
+    Mapped {
+        pages: MmapMut,
+        length: usize,
+    },
+}
+
+impl Buffer {
+    fn len(&self) -> usize {
+        match self {
+            Self::Heap(bytes) => bytes.len(),
+            Self::Mapped { length, .. } => *length,
+        }
+    }
+
+    /// `most` is the length that the body cannot exceed, also with this chunk.
+    fn append(&mut self, chunk: &[u8], most: usize, memory: &Reservation) -> Result<(), Cut> {
+        let needed = self.len() + chunk.len();
+        match self {
+            Self::Heap(bytes) if needed <= MAX_HEAP_BYTES => {
+                if needed > bytes.capacity() {
+                    let capacity = (2 * bytes.capacity()).min(most).min(MAX_HEAP_BYTES).max(needed);
+                    memory.grow_to(capacity as u64)?;
+                    bytes.reserve_exact(capacity - bytes.len());
+                }
+                bytes.extend_from_slice(chunk);
+            }
+            Self::Heap(bytes) => {
+                let mut pages = map(most)?;
+                pages[..bytes.len()].copy_from_slice(bytes);
+                *self = Self::Mapped { pages, length: bytes.len() };
+                return self.append(chunk, most, memory);
+            }
+            Self::Mapped { pages, length } => {
+                memory.grow_to(needed as u64)?;
+                pages[*length..needed].copy_from_slice(chunk);
+                *length = needed;
+            }
+        }
+        Ok(())
+    }
+
+    fn freeze(self) -> Bytes {
+        match self {
+            Self::Heap(bytes) => bytes.into(),
+            Self::Mapped { pages, length } => Bytes::from_owner(pages).slice(..length),
+        }
+    }
+}
+
+fn map(length: usize) -> Result<MmapMut, Cut> {
+    let pages = MmapOptions::new().len(length).no_reserve_swap().map_anon().map_err(|error| {
+        log::warn!("cannot get {length} bytes of memory for a request body: {error}");
+        Cut
+    })?;
+    // A huge page would take 2 MiB for the first byte. A kernel without them returns an error.
+    #[cfg(target_os = "linux")]
+    let _ = pages.advise(memmap2::Advice::NoHugePage);
+    Ok(pages)
 }

@@ -3,7 +3,6 @@
 
 pub mod app;
 mod body;
-pub mod budget;
 mod connections;
 pub mod dependencies;
 mod error;

@@ -1,6 +1,5 @@
 //! The state that webhooks, published events, outboxes and recovery share.
 
-use crate::budget::{Budget, Reservation};
 use crate::event::NewEvent;
 use crate::lane::{Lanes, Origin, StoreOutcome};
 use crate::metrics::Metrics;
@@ -10,6 +9,7 @@ use crate::sources::CurrentSources;
 use crate::span::IngestSpan;
 use crate::tokens::Tokens;
 use actix_web::HttpRequest;
+use hooks_core::budget::{Budget, Reservation};
 use hooks_core::clock::Clock;
 use hooks_core::logging::target;
 use hooks_core::remote;

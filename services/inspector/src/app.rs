@@ -6,12 +6,12 @@ use crate::events::search::indexer;
 use crate::overview::sampler;
 use crate::state::{Inner, State};
 use crate::{http, routes};
-use actix_web::dev::{Server, ServerHandle};
-use actix_web::{App, HttpServer, web};
+use actix_web::{App, web};
 use hooks_core::config::{Listen, Service};
 use hooks_core::db::{self, ConnectionOptions, Standby, Target};
 use hooks_core::dev::Dev;
 use hooks_core::sealed::Keyring;
+use hooks_core::server::{Options, Server};
 use hooks_core::service::{self, Addresses, Reloaded, Skeleton, StartError};
 use hooks_core::sources::LiveSources;
 use hooks_core::{Clock, Config, ExposeSecret as _};
@@ -29,6 +29,8 @@ const CONNECTION_WAIT: Duration = Duration::from_secs(3);
 const BODY_TIME: Duration = Duration::from_secs(20);
 /// How long running requests may take to finish after SIGTERM.
 const DRAIN_SECONDS: u64 = 10;
+/// The memory for connections of callers who have not signed in: about 1,300 idle ones.
+const STRANGER_BYTES: u64 = 32 << 20;
 
 /// What tests replace.
 #[derive(Clone, derive_more::Debug)]
@@ -62,7 +64,7 @@ impl Default for Dependencies {
 #[derive(Debug)]
 pub struct Running {
     pub skeleton: Skeleton,
-    server: ServerHandle,
+    server: Server,
     state: State,
 }
 
@@ -126,27 +128,20 @@ pub async fn build(
         tokio::spawn(sampler::run(state.clone(), stopping.clone())),
         tokio::spawn(live.run(state.pool.clone(), state.live_sources.clone(), hints, stopping.clone())),
     ]);
-    let server = serve(listener, state.clone()).map_err(|error| skeleton.cannot_serve(error))?;
-    let running = Running { skeleton, server: server.handle(), state };
-    tokio::spawn(server);
+    let server = serve(listener, &skeleton, state.clone()).map_err(|error| skeleton.cannot_serve(error))?;
+    let running = Running { skeleton, server, state };
     Ok(running)
 }
 
-fn serve(listener: TcpListener, state: State) -> std::io::Result<Server> {
+fn serve(listener: TcpListener, skeleton: &Skeleton, state: State) -> std::io::Result<Server> {
     let state = web::Data::new(state);
-    let server = HttpServer::new(move || {
+    let options = Options::public(&skeleton.metrics, STRANGER_BYTES);
+    Server::start(listener, Options { workers: 2, drain_seconds: DRAIN_SECONDS, ..options }, move || {
         App::new()
             .app_data(state.clone())
             .route("/healthz", web::get().to(http::healthz))
             .configure(|config| http::configure(config, routes::table()))
     })
-    .workers(2)
-    .client_request_timeout(Duration::from_secs(10))
-    .disable_signals()
-    .shutdown_timeout(DRAIN_SECONDS)
-    .listen(listener)?
-    .run();
-    Ok(server)
 }
 
 /// The settings that the open database connections depend on. A reload applies all others in place.
@@ -184,7 +179,7 @@ impl service::Running for Running {
 
     async fn stop(self) {
         self.skeleton.begin_shutdown();
-        self.server.stop(true).await;
+        self.server.stop().await;
         self.skeleton.stop().await;
     }
 }

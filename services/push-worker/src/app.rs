@@ -25,7 +25,6 @@ use crate::record::incidents;
 use crate::record::recorder::Recorder;
 use crate::work::identity::WorkerIdentity;
 use crate::work::list::WorkList;
-use actix_web::dev::{Server, ServerHandle};
 use actix_web::web;
 use hooks_api::FieldError;
 use hooks_core::ExposeSecret as _;
@@ -35,6 +34,7 @@ use hooks_core::config::{Config, Listen, Service};
 use hooks_core::db::{self, ConnectionOptions, Hint, ListenState, Pool, ReconnectingConnection, Target};
 use hooks_core::dev::is_development;
 use hooks_core::sealed::Keyring;
+use hooks_core::server::{Options, Server};
 use hooks_core::service::{self, Addresses, Reloaded, Skeleton, StartError};
 use hooks_core::sources::LiveSources;
 use hooks_core::spans::Spans;
@@ -65,7 +65,7 @@ pub struct Running {
     dependencies: Dependencies,
     /// The configuration at the start.
     started_with: Config,
-    server: ServerHandle,
+    server: Server,
 }
 
 impl service::Running for Running {
@@ -108,7 +108,7 @@ impl service::Running for Running {
         let limit = self.worker_config.borrow().push.drain;
         self.push.drain(limit).await;
         self.dependencies.spans.clone().stop().await;
-        self.server.stop(true).await;
+        self.server.stop().await;
         self.skeleton.stop().await;
     }
 }
@@ -174,9 +174,8 @@ pub async fn build(
         sources,
         dependencies,
         started_with: config,
-        server: server.handle(),
+        server,
     };
-    tokio::spawn(server);
     Ok(running)
 }
 
@@ -405,6 +404,5 @@ impl Push {
 /// Serves the public port. The worker has no public API, so there is only `/healthz`.
 fn serve_health(listener: TcpListener) -> std::io::Result<Server> {
     let app = || actix_web::App::new().route("/healthz", web::get().to(admin::healthz));
-    let server = actix_web::HttpServer::new(app).workers(1).disable_signals().shutdown_timeout(1);
-    Ok(server.listen(listener)?.run())
+    Server::start(listener, Options::internal(), app)
 }

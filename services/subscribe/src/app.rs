@@ -7,11 +7,11 @@ use crate::routes::{HeldStreams, Service, cors, not_found, request_id, routes};
 use crate::socket::StreamSocket;
 use crate::store::Database;
 use crate::watchers::{TokenUse, publish_listeners, watch_stalls, watch_tokens};
-use crate::{limits, openapi, rules};
-use actix_web::dev::ServerHandle;
-use actix_web::{App, HttpServer, middleware, web};
+use crate::{openapi, rules};
+use actix_web::{App, middleware, web};
 use hooks_core::config;
 use hooks_core::db::{ConnectionOptions, Standby, Target, pool};
+use hooks_core::server::{OnConnect, Options, Server};
 use hooks_core::service::{self, Addresses, Reloaded, Skeleton, StartError};
 use hooks_core::sources::LiveSources;
 use hooks_core::{Clock, Config};
@@ -22,6 +22,8 @@ use tokio::sync::Semaphore;
 
 /// Queue of connections that wait to be accepted. After a deploy all clients reconnect at once.
 const BACKLOG: i32 = 4096;
+/// The memory for connections whose token is not checked yet: about 5,000 listeners that reconnect at once.
+const STRANGER_BYTES: u64 = 128 << 20;
 /// The connections outside of the pool: one for LISTEN, one for new events.
 const FIXED_CONNECTIONS: u32 = 2;
 const ABOUT: &str = "This is the subscribe service of hooks. It streams events from /subscribe/<source>.\n";
@@ -59,7 +61,7 @@ pub struct Running {
     live: LiveSources,
     hub: Arc<Hub>,
     registry: Registry,
-    server: ServerHandle,
+    server: Server,
 }
 
 /// Starts the service with production settings.
@@ -119,9 +121,9 @@ pub async fn build(
         std::future::ready(Ok(()))
     });
     let user_timeout = USER_TIMEOUT.max(config.subscribe.stall_timeout);
-    let server = serve(listener, service, user_timeout).map_err(|error| skeleton.cannot_serve(error))?;
-    let running = Running { skeleton, live, hub, registry, server: server.handle() };
-    tokio::spawn(server);
+    let server =
+        serve(listener, &skeleton, service, user_timeout).map_err(|error| skeleton.cannot_serve(error))?;
+    let running = Running { skeleton, live, hub, registry, server };
     Ok(running)
 }
 
@@ -151,14 +153,24 @@ fn hub_settings(config: &Config, ring_idle: Duration) -> Result<HubSettings, Sta
 
 fn serve(
     listener: TcpListener,
+    skeleton: &Skeleton,
     service: Service,
     user_timeout: Duration,
-) -> std::io::Result<actix_web::dev::Server> {
+) -> std::io::Result<Server> {
     // A second listen() on the same socket only changes the length of its queue.
     socket2::SockRef::from(&listener).listen(BACKLOG)?;
     let service = web::Data::new(service);
-    let workers = std::thread::available_parallelism().map_or(2, usize::from);
-    let server = HttpServer::new(move || {
+    let on_connect: OnConnect = Arc::new(move |stream, data| match StreamSocket::new(stream, user_timeout) {
+        Ok(socket) => drop(data.insert(Arc::new(socket))),
+        Err(error) => log::warn!("cannot prepare a connection for streaming: {error}"),
+    });
+    let options = Options {
+        on_connect: Some(on_connect),
+        // Detects a disconnected client at once instead of at the second keepalive.
+        allows_half_closed: false,
+        ..Options::public(&skeleton.metrics, STRANGER_BYTES)
+    };
+    Server::start(listener, options, move || {
         App::new()
             .app_data(service.clone())
             .wrap(cors(&service.settings.allow_origins))
@@ -168,27 +180,6 @@ fn serve(
             .route("/", web::get().to(async || ABOUT))
             .default_service(web::to(not_found))
     })
-    .workers(workers)
-    .max_connections((limits::connections() / workers).max(64))
-    .on_connect(move |connection, extensions| {
-        let stream = connection.downcast_ref::<actix_web::rt::net::TcpStream>();
-        match stream.map(|stream| StreamSocket::new(stream, user_timeout)) {
-            Some(Ok(socket)) => {
-                extensions.insert(Arc::new(socket));
-            }
-            Some(Err(error)) => log::warn!("cannot prepare a connection for streaming: {error}"),
-            None => {}
-        }
-    })
-    .tcp_nodelay(true)
-    // Detects a disconnected client at once instead of at the second keepalive.
-    .h1_allow_half_closed(false)
-    .client_request_timeout(Duration::from_secs(10))
-    .disable_signals()
-    .shutdown_timeout(1)
-    .listen(listener)?
-    .run();
-    Ok(server)
 }
 
 impl service::Running for Running {
@@ -214,7 +205,7 @@ impl service::Running for Running {
         self.server.pause().await;
         self.registry.close();
         self.skeleton.begin_shutdown();
-        self.server.stop(true).await;
+        self.server.stop().await;
         self.skeleton.stop().await;
     }
 }

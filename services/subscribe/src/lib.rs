@@ -11,7 +11,6 @@ mod document;
 mod error;
 mod frame;
 mod hub;
-mod limits;
 mod listener;
 mod merge;
 mod metrics;

@@ -2,6 +2,7 @@
 //! `/metrics` (in Prometheus' text format, or in OpenMetrics if the client prefers it).
 
 use crate::db::StoreError;
+use crate::server::{Options, Server};
 use actix_web::http::header::{Accept, Header as _};
 use actix_web::{HttpRequest, HttpResponse, web};
 use parking_lot::Mutex;
@@ -225,9 +226,9 @@ pub(crate) fn serve(
     listener: TcpListener,
     readiness: Readiness,
     metrics: Metrics,
-) -> std::io::Result<actix_web::dev::Server> {
+) -> std::io::Result<Server> {
     let common = CommonMetrics::register(&metrics);
-    let server = actix_web::HttpServer::new(move || {
+    Server::start(listener, Options::internal(), move || {
         actix_web::App::new()
             .app_data(web::Data::new(readiness.clone()))
             .app_data(web::Data::new(common.clone()))
@@ -236,12 +237,6 @@ pub(crate) fn serve(
             .route("/readyz", web::get().to(readyz))
             .route("/metrics", web::get().to(show_metrics))
     })
-    .workers(1)
-    .disable_signals()
-    .shutdown_timeout(1)
-    .listen(listener)?
-    .run();
-    Ok(server)
 }
 
 /// The header of `/healthz` with the host's time (RFC 3339). `Date` cannot be used, because proxies replace it.

@@ -4,6 +4,7 @@ pub mod admin;
 pub mod audit;
 pub mod backlog;
 pub mod backoff;
+pub mod budget;
 pub mod captured;
 pub mod clock;
 pub mod config;
@@ -21,6 +22,7 @@ pub mod logging;
 pub mod remote;
 pub mod sealed;
 pub mod secret_file;
+pub mod server;
 pub mod service;
 pub mod sources;
 #[cfg(feature = "spans")]

@@ -12,7 +12,7 @@ const LAYERS: [(&str, &str); 5] = [
     (
         "ingest",
         "app outbox recover webhook publish response request state span side_tasks lane outage notifier ready \
-         sources tokens store head event metrics error body budget",
+         sources tokens store head event metrics error body",
     ),
     (
         "subscribe",

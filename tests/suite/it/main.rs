@@ -35,4 +35,5 @@ mod rights;
 mod same_request;
 mod small;
 mod store_problems;
+mod strangers;
 mod traces;

@@ -1,20 +1,15 @@
 //! An event on its way into the log, and what happens to it if its sender cannot wait.
 
-use crate::budget::Reservation;
 use crate::event::NewEvent;
 use crate::outage::{Fate, Outages};
 use crate::sources::{CurrentSources, ReadySource};
-use bytes::Bytes;
+use hooks_core::budget::Reservation;
 use hooks_core::event::decode_headers;
 use hooks_verify::{Request, Verdict};
 use std::sync::Arc;
 use std::time::Instant;
 use time::OffsetDateTime;
 use tokio::sync::oneshot;
-
-/// The buffer in which a body arrived can be twice as large as the body, so a held one is copied. Above this size, the
-/// unused part of the buffer takes no memory, and the copy would.
-const MAX_COPIED_BYTES: usize = 256 << 10;
 
 /// The result of storing an event.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -100,13 +95,11 @@ impl Job {
         self.event.window_seconds + self.held_seconds.unwrap_or(0)
     }
 
-    /// Makes the job use only the memory that [`NewEvent::size`] says, and counts all of it against the budget.
+    /// Counts all of the event against the budget, not only its body.
     pub fn begin_holding(&mut self) {
         if self.held_seconds.replace(0).is_none() {
-            if self.event.body.len() <= MAX_COPIED_BYTES {
-                self.event.body = Bytes::copy_from_slice(&self.event.body);
-            }
-            self.memory.resize(self.event.size() as u64);
+            let unused = self.memory.bytes().saturating_sub(self.event.body.len() as u64);
+            self.memory.resize(self.event.size() as u64 + unused);
         }
     }
 

@@ -15,13 +15,13 @@ mod queue;
 
 pub use job::{Origin, StoreOutcome, Webhook};
 
-use crate::budget::Reservation;
 use crate::event::NewEvent;
 use crate::metrics::Metrics;
 use crate::notifier::Notifier;
 use crate::outage::Outages;
 use crate::sources::CurrentSources;
 use hooks_core::Clock;
+use hooks_core::budget::Reservation;
 use hooks_core::db::Target;
 use job::Job;
 use std::time::{Duration, Instant};

@@ -13,6 +13,7 @@ use actix_web::{HttpRequest, HttpResponse};
 use futures_util::future::{Abortable, join_all};
 use hooks_api::FieldError;
 use hooks_api::publish::{PublishRequest, PublishResponse};
+use hooks_core::server;
 use hooks_core::{ids, token};
 use std::time::{Duration, Instant};
 
@@ -22,7 +23,7 @@ const MAX_EVENTS: usize = 1_000;
 pub async fn publish(request: HttpRequest, payload: Payload, ingest: Data<Ingest>) -> HttpResponse {
     let name = request.match_info().get("source").unwrap_or_default();
     let result = ingest.publish(&request, payload, name).await;
-    ingest.respond(&request, name, crate::head::take(&request).as_deref(), result)
+    ingest.respond(&request, name, server::take_head(&request).as_deref(), result)
 }
 
 impl Ingest {
@@ -41,6 +42,7 @@ impl Ingest {
         if !scopes.ok_or(IngestError::NoToken)?.iter().any(|scope| scope == name) {
             return Err(IngestError::OtherToken);
         }
+        server::trust(request);
         let source = self.sources.find(name)?;
         if !source.is_published {
             let message = "this source takes webhooks; publish to a source with `verifier: publish`";

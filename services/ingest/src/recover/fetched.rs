@@ -42,10 +42,10 @@ impl Ingest {
         };
         let (mut memory, _) = self.budget.register(None);
         memory
-            .grow(checked.incoming.body.len() as u64)
+            .grow_to(checked.incoming.body.len() as u64)
             .and_then(|()| memory.protect())
             .map_err(BodyError::from)?;
-        let event = self.event(source, checked, verified, None, None);
+        let event = self.event(source, checked, verified, None);
         match self.lanes.store(event, Origin::Retrying, memory, Instant::now()).await {
             StoreOutcome::Stored { .. } => Ok(true),
             StoreOutcome::Duplicate { .. } => Ok(false),

@@ -4,10 +4,9 @@ mod holding;
 pub mod verify;
 
 use crate::body::{self, BodyError};
-use crate::budget::Reservation;
 use crate::error::IngestError;
 use crate::event::{NewEvent, Redelivery};
-use crate::head::{self, TapHandle, capture};
+use crate::head::capture;
 use crate::lane::{Origin, StoreOutcome, Webhook};
 use crate::request::{content_length, incoming};
 use crate::side_tasks::rejected::Cause;
@@ -18,6 +17,8 @@ use actix_web::http::header::HeaderName;
 use actix_web::web::{Data, Payload};
 use actix_web::{HttpRequest, HttpResponse};
 use futures_util::future::Abortable;
+use hooks_core::budget::Reservation;
+use hooks_core::server;
 use hooks_verify::{Ack, ChallengeResponse, DuplicatePolicy, Verdict};
 use std::sync::Arc;
 use std::time::Instant;
@@ -35,8 +36,7 @@ const SEQUENCE: HeaderName = HeaderName::from_static("x-hooks-sequence");
 /// Handles a request with any method.
 pub async fn ingest(request: HttpRequest, payload: Payload, ingest: Data<Ingest>) -> HttpResponse {
     let name = request.match_info().unprocessed().split('/').nth(1).unwrap_or_default();
-    let tap = request.conn_data::<TapHandle>().cloned();
-    let raw = head::take(&request);
+    let raw = server::take_head(&request);
     let result = match ingest.sources.find(name) {
         // Anybody can choose the name, so it is not kept.
         Err(error @ IngestError::SourcesNotLoaded) => {
@@ -45,7 +45,7 @@ pub async fn ingest(request: HttpRequest, payload: Payload, ingest: Data<Ingest>
         }
         Err(error) => Err(error),
         Ok(source) => {
-            let result = ingest.handle(&request, payload, &source, raw.as_deref(), tap).await;
+            let result = ingest.handle(&request, payload, &source, raw.as_deref()).await;
             if let Err(IngestError::NoCapacity) = result {
                 ingest.outages.turned_away(&source.name);
             }
@@ -62,7 +62,6 @@ impl Ingest {
         mut payload: Payload,
         source: &Arc<ReadySource>,
         raw: Option<&[u8]>,
-        tap: Option<TapHandle>,
     ) -> Result<HttpResponse, IngestError> {
         let began = self.clock.now();
         let sender = self.sender(request);
@@ -104,12 +103,13 @@ impl Ingest {
                 if let hops @ MAX_HOPS.. = hooks_http1::hops(&checked.incoming.headers) {
                     return Err(IngestError::Loop { hops });
                 }
+                server::trust(request);
                 let verified = verified.clone();
                 let (policy, verified_at) = (verified.duplicate_policy, checked.at);
                 let hold_until =
                     self.hold_limit.and_then(|limit| holding::until(limit, source, &checked, &verified));
                 let webhook = Webhook { source: source.clone(), verified_at, hold_until };
-                let event = self.event(source, checked, verified, raw, tap);
+                let event = self.event(source, checked, verified, raw);
                 self.store(source, event, webhook, policy, memory, began).await
             }
         }

@@ -1,12 +1,12 @@
 //! Verifies a request, and turns a verified one into an event.
 
-use crate::budget::Reservation;
 use crate::error::IngestError;
 use crate::event::{NewEvent, identity};
-use crate::head::{TapHandle, capture};
+use crate::head::capture;
 use crate::request::Incoming;
 use crate::sources::ReadySource;
 use crate::state::Ingest;
+use hooks_core::budget::Reservation;
 use hooks_core::config::DedupeWindow;
 use hooks_core::event::{encode_headers, header};
 use hooks_core::ids;
@@ -100,15 +100,11 @@ impl Ingest {
         checked: Checked,
         verified: Verified,
         raw: Option<&[u8]>,
-        tap: Option<TapHandle>,
     ) -> NewEvent {
         let Checked { incoming, body_sha256, .. } = checked;
         let captured = capture(raw, &incoming.parsed());
-        if !captured.exact
-            && let Some(tap) = tap
-        {
+        if !captured.exact {
             self.metrics.inexact_heads.inc();
-            tap.give_up();
         }
         let event_id = ids::event_id(self.clock.now());
         let dedupe = recognised_by(source, verified.dedupe.as_ref(), &incoming);

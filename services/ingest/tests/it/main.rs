@@ -13,6 +13,7 @@ mod holding;
 mod lanes;
 mod limits;
 mod managed;
+mod memory;
 mod outages;
 mod outbox;
 mod outbox_failures;

@@ -20,19 +20,19 @@ use std::path::Path;
 use time::OffsetDateTime;
 
 /// A recorded request and the source to send it to.
-struct Sample {
-    source: String,
-    record: Recorded,
+pub struct Sample {
+    pub source: String,
+    pub record: Recorded,
     vector: Value,
 }
 
 impl Sample {
-    fn new(number: usize, vector: Value) -> Self {
+    pub fn new(number: usize, vector: Value) -> Self {
         let record = serde_json::from_value(vector.clone()).expect("a record");
         Self { source: format!("v{number}"), record, vector }
     }
 
-    fn config(&self) -> Value {
+    pub fn config(&self) -> Value {
         let settings = self.record.settings();
         let secrets: Vec<&str> = settings.secrets.iter().map(|secret| secret.expose_secret()).collect();
         let mut source = json!({"verifier": settings.verifier});
@@ -89,10 +89,12 @@ impl Sample {
     }
 }
 
+pub fn vectors() -> Vec<Value> {
+    serde_json::from_str(include_str!("../../../../tests/vectors/signatures.json")).expect("vectors in JSON")
+}
+
 /// For each provider, picks one valid event, one with a bad signature and one handshake.
 fn samples() -> Vec<Sample> {
-    let vectors: Vec<Value> = serde_json::from_str(include_str!("../../../../tests/vectors/signatures.json"))
-        .expect("vectors in JSON");
     let mut seen = BTreeSet::new();
     let mut first = |vector: &Value| {
         let kind = (vector["provider"].to_string(), vector["expect"].to_string());
@@ -100,7 +102,7 @@ fn samples() -> Vec<Sample> {
             && can_be_sent(vector)
             && seen.insert(kind)
     };
-    let chosen: Vec<Value> = vectors.into_iter().filter(|vector| first(vector)).collect();
+    let chosen: Vec<Value> = vectors().into_iter().filter(|vector| first(vector)).collect();
     chosen.into_iter().enumerate().map(|(number, vector)| Sample::new(number, vector)).collect()
 }
 

@@ -152,6 +152,9 @@ async fn admit(
     if let Some(rejection) = route.access.rejection(caller) {
         return Err(rejection);
     }
+    if route.access != Access::Public {
+        hooks_core::server::trust(request);
+    }
     let body = read(payload, route.max_body_bytes, state.body_time).await?;
     if route.method.changes() {
         state.pool.expect_commits()?;

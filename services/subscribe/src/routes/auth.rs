@@ -32,5 +32,5 @@ pub(super) async fn valid_token(context: &RequestContext) -> Result<Token, Reque
     let hash = token::hash(given.ok_or(RequestError::Unauthorized)?);
     let found =
         service.database.run(async move |connection| store::find_token(&connection, &hash).await).await?;
-    found.ok_or(RequestError::Unauthorized)
+    found.inspect(|_| hooks_core::server::trust(request)).ok_or(RequestError::Unauthorized)
 }

@@ -5,8 +5,8 @@ use super::instance::Instance;
 use crate::admin::{self, Metrics, Readiness};
 use crate::config::{Config, Service};
 use crate::db::{self, Pool, StoreError};
+use crate::server::Server;
 use crate::sources::{LiveSources, Snapshot};
-use actix_web::dev::ServerHandle;
 use std::net::{SocketAddr, TcpListener};
 use std::sync::Arc;
 use std::time::Duration;
@@ -46,7 +46,7 @@ pub struct Skeleton {
     /// The tasks for which [`Self::stop`] waits.
     pub tasks: Vec<JoinHandle<()>>,
     trigger: DropGuard,
-    admin: ServerHandle,
+    admin: Server,
 }
 
 impl Skeleton {
@@ -66,10 +66,8 @@ impl Skeleton {
         let (admin_listener, admin_address) = bind("--admin-listen", &addresses.admin)?;
         let readiness = Readiness::waiting_for(&[&[db::DATABASE, db::SCHEMA], conditions].concat());
         let metrics = Metrics::default();
-        let server = admin::serve(admin_listener, readiness.clone(), metrics.clone())
+        let admin = admin::serve(admin_listener, readiness.clone(), metrics.clone())
             .map_err(|error| format!("--admin-listen {admin_address}: {error}"))?;
-        let admin = server.handle();
-        tokio::spawn(server);
         let shutdown = CancellationToken::new();
         let trigger = shutdown.clone().drop_guard();
         let instance = Instance::new(service.name(), config.hash.clone());
@@ -142,7 +140,7 @@ impl Skeleton {
                 task.abort();
             }
         }
-        self.admin.stop(false).await;
+        self.admin.stop().await;
     }
 }
 

@@ -8,8 +8,15 @@ use crate::request::recorded::OwnedRequest;
 use serde_json::json;
 use std::collections::BTreeSet;
 
-/// Tries URLs that may have been entered at the provider instead.
-pub(super) fn hypotheses(case: &Case<'_>) -> Vec<Hypothesis> {
+/// Longer URLs are not varied. The sender chooses them, and each has a variant for every part of its path.
+const MAX_URL_BYTES: usize = 2048;
+/// How many parts of a path a proxy may have added.
+const MAX_ADDED_PARTS: usize = 4;
+/// Each URL costs a pass over the body.
+const MAX_URLS: usize = 100;
+
+/// Tries URLs that may have been entered at the provider instead. Only one copy of the request is in memory at a time.
+pub(super) fn hypotheses<'c>(case: &'c Case<'c>) -> impl Iterator<Item = Hypothesis> + 'c {
     let settings = case.settings;
     let in_verifier = in_verifier(case);
     let key = if in_verifier.is_some() { "the verifier's `url`" } else { "public_url" };
@@ -17,8 +24,8 @@ pub(super) fn hypotheses(case: &Case<'_>) -> Vec<Hypothesis> {
     let named = forwarded(case, known.as_deref()).into_iter().flat_map(|url| spellings(&url));
     let named = named.map(|(url, _)| (url, "the one in the request's headers"));
     let mut tried: BTreeSet<String> = known.iter().cloned().collect();
-    let urls = known.iter().flat_map(|url| spellings(url)).chain(named);
-    let hypothesis = |(url, what): (String, &str)| {
+    let urls = known.into_iter().flat_map(|url| spellings(&url)).chain(named);
+    let hypothesis = move |(url, what): (String, &str)| {
         // The verifier takes the query from the request, so change both.
         let request =
             OwnedRequest { target: address::path_and_query(&url).to_owned(), ..case.request.clone() };
@@ -31,7 +38,7 @@ pub(super) fn hypotheses(case: &Case<'_>) -> Vec<Hypothesis> {
         );
         Some(Hypothesis { settings: Some(settings), request: Some(request), meaning })
     };
-    urls.filter(|(url, _)| tried.insert(url.clone())).filter_map(hypothesis).collect()
+    urls.filter(move |(url, _)| tried.insert(url.clone())).take(MAX_URLS).filter_map(hypothesis)
 }
 
 /// The URL that is set inside the verifier.
@@ -81,6 +88,9 @@ fn forwarded(case: &Case<'_>, known: Option<&str>) -> Vec<String> {
 
 /// Variants of a URL.
 fn spellings(url: &str) -> Vec<(String, &'static str)> {
+    if url.len() > MAX_URL_BYTES {
+        return Vec::new();
+    }
     let mut found = vec![(url.to_owned(), "as configured")];
     let (whole, query) = match url.split_once('?') {
         Some((whole, query)) => (whole, format!("?{query}")),
@@ -119,7 +129,9 @@ fn shorter_paths(whole: &str, query: &str) -> Vec<(String, &'static str)> {
     let origin = address::origin(whole);
     let mut found = Vec::new();
     let mut rest = address::path_and_query(whole).trim_start_matches('/');
-    while let Some((_, after)) = rest.split_once('/') {
+    while let Some((_, after)) = rest.split_once('/')
+        && found.len() < MAX_ADDED_PARTS
+    {
         found.push((format!("{origin}/{after}{query}"), "without the first parts of its path"));
         rest = after;
     }

@@ -4,70 +4,90 @@ use super::{Case, Hypothesis};
 use crate::request::recorded::OwnedRequest;
 use crate::schemes::transform::{escape_unicode, replace};
 use serde_json::Value;
+use sha2::{Digest as _, Sha256};
 use std::io::Read as _;
 
+/// For larger bodies, no change is tried. In bytes.
+const MAX_BODY_BYTES: usize = 1024 * 1024;
 /// Limit for decompressing a body, in bytes.
 const MAX_UNPACKED: u64 = 4 * 1024 * 1024;
+/// JSON with more commas, lists and objects is not reformatted. Each costs up to 300 bytes in the tree, and up to 500 when
+/// it is indented. GitHub's largest ordinary events have about 2,000.
+const MAX_JSON_VALUES: usize = 10_000;
 
-/// Tries other forms of the body that the provider may have signed.
-pub(super) fn hypotheses(case: &Case<'_>) -> Vec<Hypothesis> {
+/// Makes another form of a body.
+type Change = fn(&[u8]) -> Option<Vec<u8>>;
+
+/// What may have happened to a body, each with the change that undoes it. The simplest come first, because several can
+/// lead to the same bytes.
+const CHANGES: [(&str, Change); 19] = [
+    ("a line break at its end was removed", |body| Some([body, b"\n"].concat())),
+    ("a line break (CR LF) at its end was removed", |body| Some([body, b"\r\n"].concat())),
+    ("a line break or space was added at its end", |body| Some(body.trim_ascii_end().to_vec())),
+    ("its line breaks became CR LF; it was signed with LF", |body| Some(replace(body, b"\r\n", b"\n"))),
+    ("its line breaks became LF; it was signed with CR LF", |body| {
+        Some(replace(&replace(body, b"\r\n", b"\n"), b"\n", b"\r\n"))
+    }),
+    ("a byte order mark was added at its start", |body| body.strip_prefix(BOM).map(<[u8]>::to_vec)),
+    ("the byte order mark at its start was removed", |body| Some([BOM, body].concat())),
+    ("its JSON was reformatted; it was signed in compact form", |body| {
+        written(body, |json| json.to_string())
+    }),
+    ("its JSON was reformatted; it was signed with a space after each comma and colon", |body| {
+        written(body, |json| spaced(&json))
+    }),
+    ("its JSON was reformatted; it was signed in compact form with non-ASCII characters escaped", |body| {
+        written(body, |json| escaped(&json.to_string()))
+    }),
+    ("its JSON was reformatted; it was signed with spaces and non-ASCII characters escaped", |body| {
+        written(body, |json| escaped(&spaced(&json)))
+    }),
+    ("its JSON was reformatted; it was signed in compact form with slashes escaped", |body| {
+        written(body, |json| json.to_string().replace('/', "\\/"))
+    }),
+    ("its JSON was reformatted; it was signed indented by two spaces", |body| {
+        written(body, |json| format!("{json:#}"))
+    }),
+    ("its JSON was reformatted; it was signed indented by four spaces", |body| {
+        written(body, |json| format!("{json:#}").replace("  ", "    "))
+    }),
+    ("its JSON was reformatted; it was signed with sorted keys", |body| {
+        written(body, |mut json| {
+            json.sort_all_objects();
+            json.to_string()
+        })
+    }),
+    ("it was converted from UTF-8 to Latin-1", latin_to_utf8),
+    ("it was UTF-8, was mistaken for Latin-1 and encoded a second time", |body| {
+        utf8_to_latin(body).filter(|text| std::str::from_utf8(text).is_ok())
+    }),
+    ("it was converted from Latin-1 to UTF-8", utf8_to_latin),
+    ("it was compressed after it was signed", unzipped),
+];
+
+/// Tries other forms of the body that the provider may have signed. Only one is in memory at a time.
+pub(super) fn hypotheses<'c>(case: &'c Case<'c>) -> impl Iterator<Item = Hypothesis> + 'c {
     let body = &case.request.body;
-    let mut hypotheses: Vec<Hypothesis> = Vec::new();
-    let mut add = |changed: Option<Vec<u8>>, what: &str| {
-        // Several changes can lead to the same bytes. Report only the first, which is the simplest.
-        let known = |changed: &Vec<u8>| {
-            changed == body
-                || hypotheses.iter().filter_map(|t| t.request.as_ref()).any(|r| r.body == *changed)
-        };
-        if let Some(changed) = changed.filter(|changed| !known(changed)) {
-            let request = OwnedRequest { body: changed, ..case.request.clone() };
-            hypotheses
-                .push(Hypothesis::request(request, format!("The body was changed in transit: {what}.")));
-        }
-    };
-    add(Some([body, b"\n".as_slice()].concat()), "a line break at its end was removed");
-    add(Some([body, b"\r\n".as_slice()].concat()), "a line break (CR LF) at its end was removed");
-    add(Some(body.trim_ascii_end().to_vec()), "a line break or space was added at its end");
-    add(Some(replace(body, b"\r\n", b"\n")), "its line breaks became CR LF; it was signed with LF");
-    add(
-        Some(replace(&replace(body, b"\r\n", b"\n"), b"\n", b"\r\n")),
-        "its line breaks became LF; it was signed with CR LF",
-    );
-    add(body.strip_prefix(BOM).map(<[u8]>::to_vec), "a byte order mark was added at its start");
-    add(Some([BOM, body].concat()), "the byte order mark at its start was removed");
-    for (text, how) in serialised(body) {
-        add(Some(text.into_bytes()), &format!("its JSON was reformatted; it was signed {how}"));
-    }
-    add(latin_to_utf8(body), "it was converted from UTF-8 to Latin-1");
-    let narrow = utf8_to_latin(body);
-    let twice = narrow.as_ref().is_some_and(|text| std::str::from_utf8(text).is_ok());
-    let how = if twice {
-        "it was UTF-8, was mistaken for Latin-1 and encoded a second time"
-    } else {
-        "it was converted from Latin-1 to UTF-8"
-    };
-    add(narrow, how);
-    add(unzipped(body), "it was compressed after it was signed");
-    hypotheses
+    let mut tried = vec![Sha256::digest(body)];
+    CHANGES.into_iter().filter(|_| body.len() <= MAX_BODY_BYTES).filter_map(move |(what, change)| {
+        let body = change(body)?;
+        let digest = Sha256::digest(&body);
+        (!tried.contains(&digest)).then(|| {
+            tried.push(digest);
+            let request = OwnedRequest { body, ..case.request.clone() };
+            Hypothesis::request(request, format!("The body was changed in transit: {what}."))
+        })
+    })
 }
 
 const BOM: &[u8] = b"\xef\xbb\xbf";
 
-/// The body's JSON as other libraries write it. Empty if the body is not JSON.
-fn serialised(body: &[u8]) -> Vec<(String, &'static str)> {
-    let Ok(mut value) = serde_json::from_slice::<Value>(body) else { return Vec::new() };
-    let (compact, spaced, indented) = (value.to_string(), spaced(&value), format!("{value:#}"));
-    value.sort_all_objects();
-    vec![
-        (compact.clone(), "in compact form"),
-        (spaced.clone(), "with a space after each comma and colon"),
-        (escaped(&compact), "in compact form with non-ASCII characters escaped"),
-        (escaped(&spaced), "with spaces and non-ASCII characters escaped"),
-        (compact.replace('/', "\\/"), "in compact form with slashes escaped"),
-        (indented.clone(), "indented by two spaces"),
-        (indented.replace("  ", "    "), "indented by four spaces"),
-        (value.to_string(), "with sorted keys"),
-    ]
+/// The body's JSON as another library writes it. `None` if the body is not JSON, or has too many values.
+fn written(body: &[u8], write: fn(Value) -> String) -> Option<Vec<u8>> {
+    if memchr::memchr3_iter(b',', b'[', b'{', body).count() > MAX_JSON_VALUES {
+        return None;
+    }
+    Some(write(serde_json::from_slice(body).ok()?).into_bytes())
 }
 
 /// Writes JSON as Python's `json.dumps` does, but without escaping non-ASCII characters.
@@ -141,10 +161,6 @@ mod tests {
         };
         let now = time::OffsetDateTime::UNIX_EPOCH;
         let case = Case { settings: &settings, request: &request, now, others: &[] };
-        hypotheses(&case)
-            .into_iter()
-            .filter_map(|hypothesis| hypothesis.request)
-            .map(|request| request.body)
-            .collect()
+        hypotheses(&case).filter_map(|hypothesis| hypothesis.request).map(|request| request.body).collect()
     }
 }

@@ -135,7 +135,9 @@ pub(super) fn without_proof(case: &Case<'_>) -> Vec<String> {
     {
         reasons.push("The headers say that the body is compressed, but it is plain text. Probably a proxy unpacked it. A signature of the compressed bytes can then no longer be verified.".into());
     }
-    if let Some(live) = view.json().and_then(|body| body.get("livemode")).and_then(Value::as_bool) {
+    if let Some(live) =
+        view.json().and_then(|body| body.get("livemode")).and_then(|live| live.written().parse::<bool>().ok())
+    {
         let (mode, other) = if live { ("live", "test") } else { ("test", "live") };
         reasons.push(format!(
             "This is a {mode} mode event. Check that the configured secret is not the one for {other} mode."

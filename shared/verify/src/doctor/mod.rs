@@ -20,9 +20,6 @@ use crate::{SettingsError, Verifier};
 use serde_json::Value;
 use time::OffsetDateTime;
 
-/// For larger bodies, changes to the body are not tried. In bytes.
-const MAX_BODY_BYTES: usize = 1024 * 1024;
-
 /// A request to explain, with the settings of its source.
 #[derive(Debug, Clone)]
 pub struct Case<'a> {
@@ -193,7 +190,7 @@ fn hypotheses<'c>(case: &'c Case<'c>) -> impl Iterator<Item = Hypothesis> + 'c {
         .chain(secret::from_other_sources(case))
         .chain(scheme::hypotheses(case))
         .chain(scheme::units(case))
-        .chain(if case.request.body.len() <= MAX_BODY_BYTES { body::hypotheses(case) } else { Vec::new() })
+        .chain(body::hypotheses(case))
         .chain(address::hypotheses(case))
         .chain(scheme::from_other_presets(case))
 }

@@ -6,16 +6,18 @@ use crate::request::form;
 
 /// Masks the values of all pairs with a hidden name, in a query or a form body.
 pub(super) fn pairs(text: &[u8], hides: impl Fn(&str) -> bool) -> Vec<u8> {
-    let masked: Vec<Vec<u8>> = text
-        .split(|b| *b == b'&')
-        .map(|pair| match pair.iter().position(|b| *b == b'=') {
+    let mut masked = Vec::with_capacity(text.len() + 1);
+    for pair in text.split(|b| *b == b'&') {
+        match pair.iter().position(|b| *b == b'=') {
             Some(at) if hides(&String::from_utf8_lossy(&form::decode(&pair[..at]))) => {
-                [&pair[..=at], MASK.as_bytes()].concat()
+                masked.extend([&pair[..=at], MASK.as_bytes()].concat());
             }
-            _ => pair.to_vec(),
-        })
-        .collect();
-    masked.join(&b'&')
+            _ => masked.extend_from_slice(pair),
+        }
+        masked.push(b'&');
+    }
+    masked.pop();
+    masked
 }
 
 /// Masks all values under a hidden name, at any depth of a JSON text.

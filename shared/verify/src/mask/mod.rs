@@ -47,12 +47,12 @@ pub fn credentials(request: &mut OwnedRequest, settings: &Settings, others: &[Se
     selectors.extend(PRESET_CREDENTIALS.iter().cloned());
     let hides_field =
         |name: &str| is_sensitive_field(name) || selectors.contains(&Selector::Form(name.to_owned()));
-    let fields = View::new(request.request()).multipart().to_vec();
-    for (name, value) in fields.iter().take(MAX_MASKED_FIELDS) {
-        if hides_field(&String::from_utf8_lossy(name)) && !value.is_empty() {
-            let part = |value: &[u8]| [b"\r\n\r\n", value, b"\r\n--"].concat();
-            request.body = replace(&request.body, &part(value), &part(MASK.as_bytes()));
-        }
+    let part = |value: &[u8]| [b"\r\n\r\n", value, b"\r\n--"].concat();
+    let view = View::new(request.request());
+    let fields = view.multipart().iter().filter(|(name, value)| hides_field(name) && !value.is_empty());
+    let hidden: Vec<Vec<u8>> = fields.take(MAX_MASKED_FIELDS).map(|(_, value)| part(value)).collect();
+    for field in hidden {
+        request.body = replace(&request.body, &field, &part(MASK.as_bytes()));
     }
     let locations = Locations::from_verifier(&settings.verifier);
     request.headers =

@@ -1,34 +1,137 @@
-//! Reads JSON bodies as leniently as the languages that write them.
+//! Reads JSON bodies as leniently as the languages that write them, and without building a tree. Anybody can send a body,
+//! and its tree would take up to a hundred times its size.
 
+use super::{MAX_DECODED_BYTES, TooLong};
+use serde::Deserializer as _;
+use serde::de::{MapAccess, SeqAccess, Visitor};
 use serde_json::Value;
 use serde_json::value::RawValue;
 use std::borrow::Cow;
-use std::collections::HashMap;
+use std::fmt;
 
-/// Parses the whole text. A lone surrogate becomes U+FFFD: senders produce one when they cut a text in the middle of a
-/// character, and JavaScript and Python accept it.
-pub(crate) fn read(text: &[u8]) -> Option<Value> {
-    let text = without_mark(text);
-    serde_json::from_slice(text).ok().or_else(|| serde_json::from_slice(&replace_lone_surrogates(text)?).ok())
+/// The parser keeps a byte for each open list or object.
+const MAX_DEPTH: usize = MAX_DECODED_BYTES;
+/// `\uXXXX` is the longest way to write one byte.
+const MAX_ESCAPE_BYTES: usize = 6;
+
+/// The text of one valid JSON value. Each lookup reads that text again.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Json<'t>(&'t str);
+
+impl<'t> Json<'t> {
+    /// Checks the whole text.
+    pub(crate) fn parse(text: &'t [u8]) -> Option<Self> {
+        if text.len() > MAX_DEPTH && depth(text) > MAX_DEPTH {
+            return None;
+        }
+        serde_json::from_slice::<&RawValue>(without_mark(text)).ok().map(|raw| Self(raw.get()))
+    }
+
+    /// The value as it is written.
+    pub(crate) fn written(self) -> &'t str {
+        self.0
+    }
+
+    /// The member of an object with this name, or the item of a list with this index. Of repeated names, the last counts.
+    pub(crate) fn get(self, name: &str) -> Option<Self> {
+        let (mut found, wanted, mut at) = (None, name.parse::<usize>().ok(), 0);
+        self.for_each(|key, value| {
+            let is_wanted = match key {
+                Some(key) if key.0.len() > name.len() * MAX_ESCAPE_BYTES + 2 => false,
+                Some(key) => key.text().is_some_and(|key| key == name),
+                None => wanted == Some(at),
+            };
+            found = if is_wanted { Some(value) } else { found };
+            at += 1;
+        });
+        found
+    }
+
+    /// The value at a path of names and indexes.
+    pub(crate) fn at<'p>(self, path: impl IntoIterator<Item = &'p str>) -> Option<Self> {
+        path.into_iter().try_fold(self, Self::get)
+    }
+
+    /// Visits the items, if this is a list.
+    pub(crate) fn for_each_item(self, mut visit: impl FnMut(Self)) {
+        if self.0.starts_with('[') {
+            self.for_each(|_, item| visit(item));
+        }
+    }
+
+    /// The text, if this is a string. A lone surrogate becomes U+FFFD: senders produce one when they cut a text in the
+    /// middle of a character, and JavaScript and Python accept it.
+    pub(crate) fn text(self) -> Option<Cow<'t, str>> {
+        let inner = self.0.strip_prefix('"')?.strip_suffix('"')?;
+        if !inner.contains('\\') {
+            return Some(Cow::Borrowed(inner));
+        }
+        let repaired = || serde_json::from_slice(&replace_lone_surrogates(self.0.as_bytes())?).ok();
+        serde_json::from_str(self.0).ok().or_else(repaired).map(Cow::Owned)
+    }
+
+    /// A text, or a number exactly as it is written, because that is what was signed. `None` for any other type.
+    ///
+    /// # Errors
+    /// The text or number is longer than [`MAX_DECODED_BYTES`].
+    pub(crate) fn scalar(self) -> Result<Option<Cow<'t, [u8]>>, TooLong> {
+        Ok(match self.0.as_bytes() {
+            [b'"' | b'-' | b'0'..=b'9', ..] if self.0.len() > MAX_DECODED_BYTES => return Err(TooLong),
+            number @ [b'-' | b'0'..=b'9', ..] => Some(Cow::Borrowed(number)),
+            _ => self.text().map(|text| match text {
+                Cow::Borrowed(text) => Cow::Borrowed(text.as_bytes()),
+                Cow::Owned(text) => Cow::Owned(text.into_bytes()),
+            }),
+        })
+    }
+
+    /// Visits the members of an object with their names, or the items of a list.
+    fn for_each(self, visit: impl FnMut(Option<Self>, Self)) {
+        if self.0.starts_with(['{', '[']) {
+            // The text is valid, so there is no error.
+            let _ = serde_json::Deserializer::from_str(self.0).deserialize_any(Children(visit));
+        }
+    }
 }
 
-/// Finds the text or number at a path of names and indexes without parsing the rest. Numbers are returned as written.
-pub(crate) fn find<'t, 'p>(text: &'t [u8], path: impl Iterator<Item = &'p str>) -> Option<Cow<'t, [u8]>> {
-    let mut here: &RawValue = serde_json::from_slice(without_mark(text)).ok()?;
-    for name in path {
-        here = match here.get().as_bytes().first()? {
-            b'{' => serde_json::from_str::<HashMap<String, &RawValue>>(here.get()).ok()?.remove(name)?,
-            b'[' => {
-                serde_json::from_str::<Vec<&RawValue>>(here.get()).ok()?.get(name.parse::<usize>().ok()?)?
-            }
-            _ => return None,
-        };
+struct Children<F>(F);
+
+impl<'t, F: FnMut(Option<Json<'t>>, Json<'t>)> Visitor<'t> for Children<F> {
+    type Value = ();
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("an object or a list")
     }
-    match here.get().as_bytes().first()? {
-        b'"' => serde_json::from_str::<String>(here.get()).ok().map(|text| Cow::Owned(text.into_bytes())),
-        b'-' | b'0'..=b'9' => Some(Cow::Borrowed(here.get().as_bytes())),
-        _ => None,
+
+    fn visit_map<A: MapAccess<'t>>(mut self, mut members: A) -> Result<(), A::Error> {
+        while let Some((name, value)) = members.next_entry::<&RawValue, &RawValue>()? {
+            (self.0)(Some(Json(name.get())), Json(value.get()));
+        }
+        Ok(())
     }
+
+    fn visit_seq<A: SeqAccess<'t>>(mut self, mut items: A) -> Result<(), A::Error> {
+        while let Some(item) = items.next_element::<&RawValue>()? {
+            (self.0)(None, Json(item.get()));
+        }
+        Ok(())
+    }
+}
+
+/// The most lists and objects that are open at once.
+fn depth(text: &[u8]) -> usize {
+    let (mut open, mut most, mut is_in_string, mut is_escaped) = (0_usize, 0, false, false);
+    for byte in text {
+        match byte {
+            _ if is_escaped => is_escaped = false,
+            b'\\' => is_escaped = true,
+            b'"' => is_in_string = !is_in_string,
+            b'[' | b'{' if !is_in_string => (open, most) = (open + 1, most.max(open + 1)),
+            b']' | b'}' if !is_in_string => open = open.saturating_sub(1),
+            _ => {}
+        }
+    }
+    most
 }
 
 /// Removes a byte order mark, with which some .NET programs start.
@@ -79,13 +182,13 @@ fn unit(text: &[u8]) -> Option<u16> {
 
 #[cfg(test)]
 mod tests {
-    use super::{find, read};
-    use crate::request::selector::{Pointer, scalar};
+    use super::Json;
+    use crate::request::selector::scalar;
     use proptest::prelude::*;
     use serde_json::{Value, json};
 
     fn found(text: &str, path: &[&str]) -> Option<String> {
-        let value = find(text.as_bytes(), path.iter().copied())?;
+        let value = Json::parse(text.as_bytes())?.at(path.iter().copied())?.scalar().ok()??;
         Some(String::from_utf8_lossy(&value).into_owned())
     }
 
@@ -99,6 +202,7 @@ mod tests {
         assert_eq!(found(text, &["a"]), None);
         assert_eq!(found(text, &["b", "2"]), None);
         assert_eq!(found(r#"{"a":true,"b":null,"c":"\u00eb\n"}"#, &["c"]).as_deref(), Some("ë\n"));
+        assert_eq!(found(r#"{"a":1,"\u0061":2}"#, &["a"]).as_deref(), Some("2"));
         for broken in ["", "{", "{\"a\":", "[", "{a:1}", "{\"a\":1"] {
             assert_eq!(found(broken, &["a"]), None, "{broken}");
         }
@@ -124,24 +228,23 @@ mod tests {
         #[test]
         fn find_agrees_with_parsing_the_whole_body(value in any_json(), path in "(/[abc01]){1,3}") {
             let text = value.to_string();
-            let pointer = Pointer::parse(&path).unwrap();
-            let whole = pointer.value_in(&value).and_then(scalar);
-            prop_assert_eq!(find(text.as_bytes(), pointer.names()), whole);
+            let whole = value.pointer(&path).and_then(scalar).map(|text| String::from_utf8_lossy(&text).into_owned());
+            prop_assert_eq!(found(&text, &path.split('/').skip(1).collect::<Vec<_>>()), whole);
         }
     }
 
     #[test]
     fn lone_surrogate_does_not_make_the_body_unreadable() {
         for (text, wanted) in [
-            (r#"{"a":"\ud83d","b":1}"#, json!({"a": "\u{fffd}", "b": 1})),
-            (r#"{"a":"x\udE00y"}"#, json!({"a": "x\u{fffd}y"})),
-            (r#"{"a":"\ud83d\ud83d\ude00"}"#, json!({"a": "\u{fffd}\u{1f600}"})),
-            (r#"{"a":"\\ud83d \" \ud83d\n"}"#, json!({"a": "\\ud83d \" \u{fffd}\n"})),
+            (r#"{"a":"\ud83d","\ud83d":1}"#, "\u{fffd}"),
+            (r#"{"a":"x\udE00y"}"#, "x\u{fffd}y"),
+            (r#"{"a":"\ud83d\ud83d\ude00"}"#, "\u{fffd}\u{1f600}"),
+            (r#"{"a":"\\ud83d \" \ud83d\n"}"#, "\\ud83d \" \u{fffd}\n"),
         ] {
-            assert_eq!(read(text.as_bytes()), Some(wanted), "{text}");
+            assert_eq!(found(text, &["a"]).as_deref(), Some(wanted), "{text}");
         }
         for text in [r#"{"a":"\ud83"}"#, r#"{"a":"\u+123\ud83d"}"#, "\\", r"\u", r#"{"a":"\ud83d"#] {
-            assert_eq!(read(text.as_bytes()), None, "{text}");
+            assert_eq!(found(text, &["a"]), None, "{text}");
         }
     }
 }

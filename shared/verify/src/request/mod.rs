@@ -6,13 +6,27 @@ pub(crate) mod json;
 pub(crate) mod recorded;
 pub(crate) mod selector;
 
-use form::Pair;
+use form::{Pair, Part};
+use json::Json;
 
 use crate::verdict::Rejection;
-use serde_json::Value;
 use std::borrow::Cow;
 use std::cell::OnceCell;
 use std::net::IpAddr;
+
+/// The longest value of a body that a scheme reads, and the longest body that one decodes as a whole, in bytes. This bounds
+/// the memory that an unverified request needs beside its body. Amazon SNS comes closest, with 256 KiB before escaping.
+pub(crate) const MAX_DECODED_BYTES: usize = 2 << 20;
+
+/// A value is longer than [`MAX_DECODED_BYTES`].
+#[derive(Debug)]
+pub(crate) struct TooLong;
+
+impl TooLong {
+    pub(crate) fn rejection(self, what: impl std::fmt::Display) -> Rejection {
+        Rejection::malformed(format!("{what} is longer than {} MiB", MAX_DECODED_BYTES >> 20))
+    }
+}
 
 /// A complete request. Nothing in it has been decoded, trimmed or rewritten.
 #[derive(Debug, Clone, Copy)]
@@ -32,43 +46,36 @@ pub struct Request<'a> {
 /// Parses the body and the query of a request on demand, each at most once.
 pub(crate) struct View<'a> {
     pub(crate) request: Request<'a>,
-    json: OnceCell<Option<Value>>,
-    form: OnceCell<Vec<Pair>>,
-    multipart: OnceCell<Vec<Pair>>,
+    json: OnceCell<Option<Json<'a>>>,
+    multipart: OnceCell<Vec<Part<'a>>>,
     query: OnceCell<Vec<Pair>>,
 }
 
 impl<'a> View<'a> {
     pub(crate) fn new(request: Request<'a>) -> Self {
-        Self {
-            request,
-            json: OnceCell::new(),
-            form: OnceCell::new(),
-            multipart: OnceCell::new(),
-            query: OnceCell::new(),
-        }
-    }
-
-    /// Reads a single text or number from the JSON body. Numbers are returned as written.
-    pub(crate) fn peek<'p>(&self, path: impl Iterator<Item = &'p str>) -> Option<Cow<'a, [u8]>> {
-        json::find(self.request.body, path)
+        Self { request, json: OnceCell::new(), multipart: OnceCell::new(), query: OnceCell::new() }
     }
 
     /// The body as JSON. Ignores the content type, because SNS sends JSON as plain text.
-    pub(crate) fn json(&self) -> Option<&Value> {
-        self.json.get_or_init(|| json::read(self.request.body)).as_ref()
+    pub(crate) fn json(&self) -> Option<Json<'a>> {
+        *self.json.get_or_init(|| Json::parse(self.request.body))
     }
 
-    /// The fields of a URL-encoded form, which are the whole body. Empty if the content type names something else.
-    pub(crate) fn form(&self) -> &[Pair] {
-        match self.may_be_form() {
-            true => self.form.get_or_init(|| form::pairs(self.request.body)),
-            false => &[],
-        }
+    /// Schemes call this before they decode many values of the body.
+    ///
+    /// # Errors
+    /// The body is longer than [`MAX_DECODED_BYTES`].
+    pub(crate) fn expect_short_body(&self) -> Result<(), Rejection> {
+        if self.request.body.len() > MAX_DECODED_BYTES { Err(TooLong.rejection("the body")) } else { Ok(()) }
+    }
+
+    /// The body, unless its content type says that it is no URL-encoded form.
+    pub(crate) fn form(&self) -> &'a [u8] {
+        if self.may_be_form() { self.request.body } else { b"" }
     }
 
     /// The fields of a multipart form. The body can also have files.
-    pub(crate) fn multipart(&self) -> &[Pair] {
+    pub(crate) fn multipart(&self) -> &[Part<'a>] {
         let read = || form::multipart(self.header_lines("content-type").next()?, self.request.body);
         self.multipart.get_or_init(|| read().unwrap_or_default())
     }
@@ -110,9 +117,15 @@ impl<'a> View<'a> {
     }
 
     pub(crate) fn form_value(&self, name: &str) -> Result<Option<Cow<'_, [u8]>>, Rejection> {
-        let fields = self.form().iter().chain(self.multipart());
-        let values = fields.filter(|(key, _)| key == name.as_bytes()).map(|(_, v)| v.as_slice());
-        single(values, || format!("form field {name}")).map(|found| found.map(Cow::Borrowed))
+        let what = || format!("form field {name}");
+        let encoded = form::encoded_pairs(self.form()).filter(|(key, _)| form::is_encoded(key, name));
+        let parts = self.multipart().iter().filter(|(key, _)| key == name).map(|(_, value)| *value);
+        // The content type allows only one of the two.
+        let (encoded, part) = (single(encoded.map(|(_, value)| value), what)?, single(parts, what)?);
+        if encoded.or(part).is_some_and(|value| value.len() > MAX_DECODED_BYTES) {
+            return Err(TooLong.rejection(what()));
+        }
+        Ok(encoded.map(|value| Cow::Owned(form::decode(value))).or(part.map(Cow::Borrowed)))
     }
 }
 

@@ -1,6 +1,6 @@
 //! Selectors say where in a request a value is: `header:Name`, `query:name`, `json:/pointer` and so on.
 
-use super::json;
+use super::json::{self, Json};
 use crate::request::View;
 use crate::verdict::Rejection;
 use crate::{SettingsError, SignError};
@@ -10,6 +10,8 @@ use std::fmt;
 
 /// Highest number in a family of numbered headers (`X-DocuSign-Signature-1` to `-100`).
 const MAX_FAMILY_NUMBER: u32 = 100;
+/// How many values [`Selector::peek_each`] reads. Providers put at most a few thousand events into a request.
+const MAX_LIST_VALUES: usize = 100_000;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Selector {
@@ -63,7 +65,10 @@ impl Selector {
             Self::HeaderFamily(_) => self.all(view).into_iter().next(),
             Self::Query(name) => view.query_value(name)?,
             Self::Form(name) => view.form_value(name)?,
-            Self::Json(pointer) => pointer.read_text(view),
+            Self::Json(pointer) => match view.json().and_then(|root| pointer.first_in(root)) {
+                Some(value) => value.scalar().map_err(|too_long| too_long.rejection(self))?,
+                None => None,
+            },
             Self::Claim(_) => None,
         };
         Ok(found.filter(|value| !value.is_empty()))
@@ -75,12 +80,13 @@ impl Selector {
             Self::Json(pointer) if !pointer.is_list() => {
                 // Slack and others send JSON in this field of a form.
                 let in_form = || {
-                    let Cow::Borrowed(payload) = view.form_value("payload").ok()?? else { return None };
-                    json::find(payload, pointer.names())
+                    let payload = view.form_value("payload").ok()??;
+                    let value = pointer.first_in(Json::parse(&payload)?)?.scalar().ok()??;
+                    Some(Cow::Owned(value.into_owned()))
                 };
                 let start = json::without_mark(view.request.body).trim_ascii_start().first();
                 let is_json = matches!(start, Some(b'{' | b'['));
-                let found = if is_json { view.peek(pointer.names()) } else { in_form() };
+                let found = if is_json { self.get(view).ok()? } else { in_form() };
                 found.filter(|value| !value.is_empty())
             }
             other => other.get(view).ok().flatten(),
@@ -91,8 +97,13 @@ impl Selector {
     pub(crate) fn peek_each<'v>(&self, view: &'v View<'_>) -> Vec<Cow<'v, [u8]>> {
         match self {
             Self::Json(pointer) if pointer.is_list() => {
-                let items = view.json().map(|root| pointer.every_in(root)).unwrap_or_default();
-                items.into_iter().filter_map(|item| scalar(item?)).collect()
+                let mut values = Vec::new();
+                pointer.for_each_in(view.json(), &mut |item| {
+                    if values.len() < MAX_LIST_VALUES {
+                        values.extend(item.and_then(|item| item.scalar().ok()?));
+                    }
+                });
+                values
             }
             other => other.peek(view).into_iter().collect(),
         }
@@ -249,8 +260,11 @@ impl Pointer {
         })
     }
 
-    pub(crate) fn value_in<'v>(&self, root: &'v Value) -> Option<&'v Value> {
-        self.every_in(root).into_iter().next().flatten()
+    /// The value, or that of the first item if the path has a list.
+    fn first_in<'t>(&self, root: Json<'t>) -> Option<Json<'t>> {
+        let mut first = None;
+        self.for_each_in(Some(root), &mut |value| first = first.or(Some(value)));
+        first?
     }
 
     /// Sets the field, in each item of a list. Creates missing objects.
@@ -258,30 +272,19 @@ impl Pointer {
         set(root, &self.steps, value)
     }
 
-    /// The text or number in a request's body. Returns a number exactly as written, because that is what was signed.
-    fn read_text<'v>(&self, view: &'v View<'_>) -> Option<Cow<'v, [u8]>> {
-        let value = self.value_in(view.json()?)?;
-        let written = || {
-            view.peek(self.names())
-                .filter(|written| serde_json::from_slice(written).ok().as_ref() == Some(value))
-        };
-        match value {
-            Value::Number(_) if !self.is_list() => written().or_else(|| scalar(value)),
-            _ => scalar(value),
-        }
+    /// Visits all values that the pointer matches: one for each item of the lists in its path, `None` for items without
+    /// the field. A missing or empty list yields no values.
+    pub(crate) fn for_each_in<'t>(&self, root: Option<Json<'t>>, visit: &mut dyn FnMut(Option<Json<'t>>)) {
+        follow(root, &self.steps, visit);
     }
+}
 
-    /// All values that the pointer matches: one for each item of the lists in its path, `None` for items without the
-    /// field. A missing or empty list yields no values.
-    pub(crate) fn every_in<'v>(&self, root: &'v Value) -> Vec<Option<&'v Value>> {
-        let mut here = vec![Some(root)];
-        for step in &self.steps {
-            here = match step {
-                Step::Name(name) => here.into_iter().map(|value| child(value?, name)).collect(),
-                Step::Every => here.into_iter().flat_map(items).collect(),
-            };
-        }
-        here
+fn follow<'t>(here: Option<Json<'t>>, steps: &[Step], visit: &mut dyn FnMut(Option<Json<'t>>)) {
+    match (steps, here) {
+        ([], _) => visit(here),
+        ([Step::Name(name), rest @ ..], _) => follow(here.and_then(|here| here.get(name)), rest, visit),
+        ([Step::Every, rest @ ..], Some(list)) => list.for_each_item(|item| follow(Some(item), rest, visit)),
+        ([Step::Every, ..], None) => {}
     }
 }
 
@@ -310,18 +313,6 @@ fn set(here: &mut Value, steps: &[Step], value: &str) -> Result<(), SignError> {
     }
 }
 
-fn child<'v>(value: &'v Value, name: &str) -> Option<&'v Value> {
-    match value {
-        Value::Object(map) => map.get(name),
-        Value::Array(list) => list.get(name.parse::<usize>().ok()?),
-        _ => None,
-    }
-}
-
-fn items(value: Option<&Value>) -> Vec<Option<&Value>> {
-    value.and_then(Value::as_array).map(|list| list.iter().map(Some).collect()).unwrap_or_default()
-}
-
 /// A text or a number as bytes. `None` for any other type.
 pub(crate) fn scalar(value: &Value) -> Option<Cow<'_, [u8]>> {
     match value {
@@ -337,8 +328,10 @@ mod tests {
     use serde_json::json;
 
     fn every(pointer: &str, root: &Value) -> Vec<Option<String>> {
-        let pointer = Pointer::parse(pointer).unwrap();
-        pointer.every_in(root).into_iter().map(|v| v.map(Value::to_string)).collect()
+        let (text, mut found) = (root.to_string(), Vec::new());
+        let mut visit = |value: Option<Json<'_>>| found.push(value.map(|value| value.written().to_owned()));
+        Pointer::parse(pointer).unwrap().for_each_in(Json::parse(text.as_bytes()), &mut visit);
+        found
     }
 
     #[test]

@@ -150,10 +150,10 @@ fn covers(template: &Template, selectors: &[Selector]) -> bool {
 }
 
 /// The parts of a request that are read before anything is hashed.
-struct SignatureInput<'v> {
+struct SignatureInput<'v, 'r> {
     candidates: Vec<Vec<u8>>,
     time: Option<Duration>,
-    fill: Fill<'v>,
+    fill: Fill<'v, 'r>,
 }
 
 impl SignatureCheck {
@@ -178,7 +178,7 @@ impl SignatureCheck {
     }
 
     /// Checks that everything is present, then parses it.
-    fn read<'v>(&'v self, view: &'v View<'_>) -> Result<SignatureInput<'v>, Rejection> {
+    fn read<'v, 'r>(&'v self, view: &'v View<'r>) -> Result<SignatureInput<'v, 'r>, Rejection> {
         let signatures = self.signatures(view)?;
         if signatures.is_empty() {
             return Err(Rejection::missing(self.credential_name()));
@@ -217,7 +217,7 @@ impl SignatureCheck {
     }
 
     /// The signature for each template and, within that, for each secret.
-    fn all_signatures(&self, fill: &Fill<'_>) -> Option<Vec<Vec<u8>>> {
+    fn all_signatures(&self, fill: &Fill<'_, '_>) -> Option<Vec<Vec<u8>>> {
         let sign =
             |template: &Template| self.algorithm.sign(|secret, sink| template.feed(fill, secret, sink)).ok();
         Some(self.templates.iter().map(sign).collect::<Option<Vec<_>>>()?.concat())

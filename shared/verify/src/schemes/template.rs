@@ -29,8 +29,8 @@ pub(crate) enum Piece {
 pub(crate) struct Template(Vec<Piece>);
 
 /// The values of one request.
-pub(crate) struct Fill<'a> {
-    pub(crate) view: &'a View<'a>,
+pub(crate) struct Fill<'a, 'r> {
+    pub(crate) view: &'a View<'r>,
     /// Exactly as received.
     pub(crate) timestamp: Option<Cow<'a, [u8]>>,
     pub(crate) id: Option<Cow<'a, [u8]>>,
@@ -75,14 +75,19 @@ impl Template {
     }
 
     /// Writes the signed text to `sink`, piece by piece.
-    pub(crate) fn feed(&self, fill: &Fill<'_>, secret: &[u8], sink: &mut Sink<'_>) -> Result<(), Rejection> {
+    pub(crate) fn feed(
+        &self,
+        fill: &Fill<'_, '_>,
+        secret: &[u8],
+        sink: &mut Sink<'_>,
+    ) -> Result<(), Rejection> {
         let request = &fill.view.request;
         let url = || fill.address.url(request.target);
         for piece in &self.0 {
             match piece {
                 Piece::Literal(bytes) => sink(bytes),
                 Piece::Body => sink(request.body),
-                Piece::BodyEscaped => sink(&transform::escape_unicode(request.body)),
+                Piece::BodyEscaped => transform::feed_escaped(request.body, sink),
                 Piece::Timestamp => sink(fill.timestamp.as_deref().unwrap_or_default()),
                 Piece::Id => sink(fill.id.as_deref().unwrap_or_default()),
                 Piece::Url => sink(url().as_bytes()),

@@ -32,19 +32,29 @@ pub(crate) fn compile(context: &Context<'_>) -> Option<Box<dyn Check>> {
 }
 
 impl Token {
-    /// The tokens in the first selector that the request has. `None` for a list item without a token.
-    fn offered<'v>(&self, view: &'v View<'_>) -> Result<Vec<Option<Cow<'v, [u8]>>>, Rejection> {
+    /// Whether all tokens in the first selector that the request has are right. A list item without a token is wrong.
+    /// `None` if the request has no token.
+    fn is_right(&self, view: &View<'_>) -> Result<Option<bool>, Rejection> {
         for from in &self.from {
-            let found = match from {
-                Selector::Json(pointer) if pointer.is_list() => listed(pointer, view),
-                other => other.get(view)?.map(Some).into_iter().collect(),
+            let (mut is_present, mut is_right) = (false, true);
+            let mut check = |value: Option<Cow<'_, [u8]>>| {
+                is_present |= value.is_some();
+                let token = value.and_then(|value| self.strip_prefix(value, from.header().is_some()));
+                is_right &= token.is_some_and(|token| self.matches(&token));
             };
-            if found.iter().any(Option::is_some) {
-                let strip = matches!(from, Selector::Header(_));
-                return Ok(found.into_iter().map(|value| self.strip_prefix(value?, strip)).collect());
+            match from {
+                Selector::Json(pointer) if pointer.is_list() => {
+                    pointer.for_each_in(view.json(), &mut |item| {
+                        check(item.and_then(|item| item.scalar().ok()?).filter(|value| !value.is_empty()));
+                    })
+                }
+                other => check(other.get(view)?),
+            }
+            if is_present {
+                return Ok(Some(is_right));
             }
         }
-        Ok(Vec::new())
+        Ok(None)
     }
 
     fn strip_prefix<'v>(&self, value: Cow<'v, [u8]>, in_header: bool) -> Option<Cow<'v, [u8]>> {
@@ -62,18 +72,9 @@ impl Token {
     }
 }
 
-fn listed<'v>(pointer: &selector::Pointer, view: &'v View<'_>) -> Vec<Option<Cow<'v, [u8]>>> {
-    let Some(root) = view.json() else { return Vec::new() };
-    pointer
-        .every_in(root)
-        .into_iter()
-        .map(|value| selector::scalar(value?).filter(|v| !v.is_empty()))
-        .collect()
-}
-
 impl Check for Token {
     fn present(&self, view: &View<'_>) -> Result<bool, Rejection> {
-        Ok(!self.offered(view)?.is_empty())
+        Ok(self.is_right(view)?.is_some())
     }
 
     fn credential_name(&self) -> String {
@@ -81,16 +82,13 @@ impl Check for Token {
     }
 
     fn prove(&self, view: &View<'_>, _now: OffsetDateTime) -> Result<Option<Duration>, Rejection> {
-        let offered = self.offered(view)?;
-        if offered.is_empty() {
-            return Err(Rejection::missing(self.credential_name()));
+        match self.is_right(view)? {
+            None => Err(Rejection::missing(self.credential_name())),
+            Some(true) => Ok(None),
+            Some(false) => {
+                Err(Rejection::bad_signature(format!("the token in {} is wrong", self.credential_name())))
+            }
         }
-        let matched =
-            offered.iter().filter(|token| token.as_deref().is_some_and(|t| self.matches(t))).count();
-        if matched == offered.len() {
-            return Ok(None);
-        }
-        Err(Rejection::bad_signature(format!("the token in {} is wrong", self.credential_name())))
     }
 
     fn sign(&self, message: &Message<'_>, changes: &mut Signed) -> Result<(), SignError> {

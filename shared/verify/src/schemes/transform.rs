@@ -1,5 +1,6 @@
 //! Text replacements, including those that HubSpot and Box apply to a value before they sign it.
 
+use crate::keys::mac::Sink;
 use memchr::memmem;
 use std::borrow::Cow;
 use std::fmt::Write as _;
@@ -39,6 +40,16 @@ pub(crate) fn replace(text: &[u8], from: &[u8], to: &[u8]) -> Vec<u8> {
     }
     out.extend_from_slice(&text[end..]);
     out
+}
+
+/// As [`escape_unicode`], but in pieces, because the result can be three times as long as the body.
+pub(crate) fn feed_escaped(body: &[u8], sink: &mut Sink<'_>) {
+    let Ok(mut rest) = std::str::from_utf8(body) else { return sink(body) };
+    while !rest.is_empty() {
+        let (piece, after) = rest.split_at(rest.floor_char_boundary(16 << 10));
+        sink(&escape_unicode(piece.as_bytes()));
+        rest = after;
+    }
 }
 
 /// Replaces non-ASCII characters with `\uXXXX` in lower case, one for each UTF-16 code unit, as Box's SDK does. Returns

@@ -240,7 +240,12 @@ impl Service {
 
     /// The current resident memory in KiB.
     pub fn rss_kib(&self) -> u64 {
-        usage::rss_kib(self.pid)
+        usage::memory_kib(self.pid, "VmRSS")
+    }
+
+    /// The most resident memory since the start, in KiB.
+    pub fn peak_kib(&self) -> u64 {
+        usage::memory_kib(self.pid, "VmHWM")
     }
 
     /// The CPU time used so far (user and system) in seconds.

@@ -1,11 +1,11 @@
 //! Reads the memory and CPU time of a process from /proc.
 
-/// Resident memory in KiB.
-pub(super) fn rss_kib(pid: u32) -> u64 {
+/// A line of `status` about memory, such as `VmRSS`, in KiB.
+pub(super) fn memory_kib(pid: u32, name: &str) -> u64 {
     let status = read(pid, "status");
-    let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:"));
+    let line = status.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(':'));
     let number = line.and_then(|line| line.split_whitespace().next()?.parse().ok());
-    number.unwrap_or_else(|| panic!("no VmRSS for process {pid}: it has ended"))
+    number.unwrap_or_else(|| panic!("no {name} for process {pid}: it has ended"))
 }
 
 /// User and system time in seconds: fields 14 and 15 of `stat`. Field 2, the name, may contain spaces, so fields are

@@ -7,10 +7,11 @@ use crate::keys::mac::{Hash, MacKey};
 use crate::keys::spec::KeySpec;
 use crate::message::{Message, Signed, first};
 use crate::request::View;
+use crate::request::json::Json;
 use crate::schemes::check::{Check, Context, Coverage};
 use crate::verdict::Rejection;
 use serde_json::{Map, Value};
-use subtle::Choice;
+use std::borrow::Cow;
 use time::{Duration, OffsetDateTime};
 
 /// The signed fields in their order. They are joined by colons; a missing one is empty.
@@ -36,37 +37,41 @@ pub(super) fn compile(context: &Context<'_>) -> Option<Box<dyn Check>> {
     Some(Box::new(Adyen { keys }))
 }
 
-fn items(body: &Value) -> Vec<&Value> {
-    let list = body.get("notificationItems").and_then(Value::as_array);
-    list.into_iter().flatten().map(|item| item.get("NotificationRequestItem").unwrap_or(item)).collect()
-}
-
-fn text(item: &Value, pointer: &str) -> String {
-    match item.pointer(pointer) {
-        Some(Value::String(text)) => text.clone(),
-        Some(Value::Null) | None => String::new(),
-        Some(other) => other.to_string(),
+/// Visits the items of a notification.
+fn for_each_item<'t>(view: &View<'t>, mut visit: impl FnMut(Json<'t>)) {
+    if let Some(list) = view.json().and_then(|body| body.get("notificationItems")) {
+        list.for_each_item(|item| visit(item.get("NotificationRequestItem").unwrap_or(item)));
     }
 }
 
-fn signed_text(item: &Value) -> String {
-    SIGNED.map(|pointer| text(item, pointer)).join(":")
+fn field<'t>(item: Json<'t>, pointer: &str) -> Option<Json<'t>> {
+    item.at(pointer.split('/').skip(1))
 }
 
-fn signature(item: &Value) -> Option<&str> {
-    item.pointer(SIGNATURE).and_then(Value::as_str).filter(|text| !text.is_empty())
+fn signed_text(item: Json<'_>) -> String {
+    let values = SIGNED.map(|pointer| field(item, pointer).filter(|value| value.written() != "null"));
+    values
+        .map(|value| value.map(|value| value.text().unwrap_or(value.written().into())).unwrap_or_default())
+        .join(":")
+}
+
+fn signature(item: Json<'_>) -> Option<Cow<'_, str>> {
+    field(item, SIGNATURE)?.text().filter(|text| !text.is_empty())
 }
 
 impl Adyen {
-    fn item_matches(&self, item: &Value) -> Choice {
+    fn item_matches(&self, item: Json<'_>) -> bool {
         let offered = signature(item).and_then(|text| Encoding::Base64.decode(text.as_bytes()));
-        any_mac(&self.keys, offered.as_slice(), signed_text(item).as_bytes())
+        any_mac(&self.keys, offered.as_slice(), signed_text(item).as_bytes()).into()
     }
 }
 
 impl Check for Adyen {
     fn present(&self, view: &View<'_>) -> Result<bool, Rejection> {
-        Ok(view.json().is_some_and(|body| items(body).into_iter().any(|item| signature(item).is_some())))
+        view.expect_short_body()?;
+        let mut is_present = false;
+        for_each_item(view, |item| is_present = is_present || signature(item).is_some());
+        Ok(is_present)
     }
 
     fn credential_name(&self) -> String {
@@ -77,9 +82,9 @@ impl Check for Adyen {
         if !self.present(view)? {
             return Err(Rejection::missing(self.credential_name()));
         }
-        let items = view.json().map(items).unwrap_or_default();
-        let all = items.into_iter().fold(Choice::from(1), |all, item| all & self.item_matches(item));
-        Rejection::check(all.into(), "an item's signature does not match")?;
+        let mut all = true;
+        for_each_item(view, |item| all = all && self.item_matches(item));
+        Rejection::check(all, "an item's signature does not match")?;
         Ok(None)
     }
 
@@ -95,7 +100,8 @@ impl Check for Adyen {
             let item = item
                 .get_mut("NotificationRequestItem")
                 .ok_or(UnsupportedBody("an item has no NotificationRequestItem"))?;
-            let digest = Encoding::Base64.encode(&first(&self.keys)?.digest(signed_text(item).as_bytes()));
+            let text = Json::parse(item.to_string().as_bytes()).map(signed_text).unwrap_or_default();
+            let digest = Encoding::Base64.encode(&first(&self.keys)?.digest(text.as_bytes()));
             let item = item.as_object_mut().ok_or(UnsupportedBody("an item is not an object"))?;
             let data = item.entry("additionalData").or_insert_with(|| Value::Object(Map::new()));
             let data = data.as_object_mut().ok_or(UnsupportedBody("additionalData is not an object"))?;

@@ -5,11 +5,12 @@ use crate::keys::certificate::{Certificate, Issuer, RsaHash};
 use crate::keys::encoding::Encoding;
 use crate::keys::store::KeyRequest;
 use crate::request::View;
+use crate::request::json::Json;
 use crate::schemes::check::{Check, Context, Coverage};
 use crate::schemes::timestamp::Unit;
 use crate::verdict::{ChallengeResponse, Rejection, Verdict};
-use serde_json::Value;
 use sha2::{Digest as _, Sha256};
+use std::borrow::Cow;
 use std::sync::Arc;
 use time::{Duration, OffsetDateTime};
 
@@ -37,22 +38,23 @@ pub(super) fn compile(context: &Context<'_>) -> Option<Box<dyn Check>> {
 
 /// An SNS message, with its `Type`.
 struct Message<'v> {
-    body: &'v Value,
-    kind: &'v str,
+    body: Json<'v>,
+    kind: Cow<'v, str>,
 }
 
 impl<'v> Message<'v> {
     fn parse(view: &'v View<'_>) -> Option<Self> {
+        view.expect_short_body().ok()?;
         let body = view.json()?;
-        Some(Self { body, kind: body.get("Type")?.as_str()? })
+        Some(Self { body, kind: body.get("Type")?.text()? })
     }
 
-    fn text(&self, name: &str) -> Option<&'v str> {
-        self.body.get(name).and_then(Value::as_str)
+    fn text(&self, name: &str) -> Option<Cow<'v, str>> {
+        self.body.get(name)?.text()
     }
 
     fn is_confirmation(&self) -> bool {
-        matches!(self.kind, "SubscriptionConfirmation" | "UnsubscribeConfirmation")
+        matches!(&*self.kind, "SubscriptionConfirmation" | "UnsubscribeConfirmation")
     }
 
     fn signed_text(&self) -> String {
@@ -62,19 +64,20 @@ impl<'v> Message<'v> {
 
     fn certificate_url(&self) -> Option<String> {
         let url = self.text("SigningCertURL").or_else(|| self.text("SigningCertUrl"))?;
-        Issuer::Sns.certificate_url(url)
+        Issuer::Sns.certificate_url(&url)
     }
 }
 
 impl Sns {
     fn message<'v>(&self, view: &'v View<'_>) -> Result<Message<'v>, Rejection> {
+        view.expect_short_body()?;
         let message = Message::parse(view).ok_or_else(|| Rejection::missing("Type of the message"))?;
         for name in ["Signature", "SignatureVersion", "Timestamp"] {
-            if message.text(name).is_none_or(str::is_empty) {
+            if message.text(name).is_none_or(|text| text.is_empty()) {
                 return Err(Rejection::missing(format!("{name} of the message")));
             }
         }
-        if !matches!(message.kind, "Notification") && !message.is_confirmation() {
+        if message.kind != "Notification" && !message.is_confirmation() {
             return Err(Rejection::malformed("the message has an unknown Type"));
         }
         Ok(message)
@@ -100,7 +103,7 @@ impl Check for Sns {
         let message = self.message(view)?;
         let time = message.text("Timestamp").and_then(|text| Unit::Rfc3339.read(text.as_bytes()));
         let time = time.ok_or_else(|| Rejection::malformed("Timestamp of the message is not a time"))?;
-        let hash = match message.text("SignatureVersion") {
+        let hash = match message.text("SignatureVersion").as_deref() {
             Some("1") => RsaHash::Sha1,
             Some("2") => RsaHash::Sha256,
             _ => return Err(Rejection::bad_signature("the signature has an unknown version")),
@@ -118,7 +121,7 @@ impl Check for Sns {
             return Err(Rejection::bad_signature("the message's signature does not match"));
         }
         let topic = message.text("TopicArn").unwrap_or_default();
-        if !self.topics.iter().any(|allowed| allowed == topic) {
+        if !self.topics.iter().any(|allowed| *allowed == topic) {
             return Err(Rejection::bad_signature("the message's topic is not in topic_arns"));
         }
         Ok(Some(time))
@@ -130,7 +133,7 @@ impl Check for Sns {
 
     fn respond(&self, view: &View<'_>) -> Option<Verdict> {
         let message = Message::parse(view).filter(|message| message.kind == "SubscriptionConfirmation")?;
-        let confirm = message.text("SubscribeURL").and_then(|url| Issuer::Sns.own_url(url));
+        let confirm = message.text("SubscribeURL").and_then(|url| Issuer::Sns.own_url(&url));
         let Some(confirm) = confirm else {
             let rejection = Rejection::malformed("SubscribeURL is not a URL of Amazon SNS");
             return Some(Verdict::Rejected(rejection.with_handshake("subscription")));

@@ -7,6 +7,7 @@ use crate::keys::mac::{Hash, MacKey};
 use crate::keys::spec::KeySpec;
 use crate::message::{Message, Signed, first};
 use crate::request::address::Address;
+use crate::request::form::{self, Pair};
 use crate::request::{Request, View};
 use crate::schemes::check::{Check, Context, Coverage};
 use crate::verdict::Rejection;
@@ -75,8 +76,7 @@ fn parameters(view: &View<'_>) -> Option<Vec<u8>> {
     if view.request.body.is_empty() {
         return Some(Vec::new());
     }
-    let distinct: BTreeSet<(&[u8], &[u8])> =
-        view.form().iter().map(|(name, value)| (name.as_slice(), value.as_slice())).collect();
+    let distinct: BTreeSet<Pair> = form::pairs(view.form()).into_iter().collect();
     let joined: Vec<u8> = distinct.into_iter().flat_map(|(name, value)| [name, value].concat()).collect();
     (!joined.is_empty()).then_some(joined)
 }
@@ -93,9 +93,12 @@ fn signed_body(view: &View<'_>) -> Result<Vec<u8>, Rejection> {
                 Err(Rejection::bad_signature("the digest in the URL does not match the body"))
             }
         }
-        None => parameters(view).ok_or_else(|| {
-            Rejection::bad_signature("the body is not a form, and the URL has no digest of it")
-        }),
+        None => {
+            view.expect_short_body()?;
+            parameters(view).ok_or_else(|| {
+                Rejection::bad_signature("the body is not a form, and the URL has no digest of it")
+            })
+        }
     }
 }
 

@@ -1,7 +1,7 @@
 //! Chooses the head to store: the raw one if it agrees with what actix parsed, otherwise the parsed one.
 
-use super::tap::MAX_HEADERS;
 use hooks_core::event::Header;
+use hooks_core::server::MAX_HEADERS;
 
 /// The head as actix parsed it. Verification uses only this one.
 #[derive(Debug)]

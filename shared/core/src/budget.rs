@@ -1,5 +1,6 @@
-//! Limits the memory that request bodies use. Anybody can send a body, so an unverified one keeps its memory only while
-//! no other request needs it. When memory runs short, the unverified body that started first is cut.
+//! Limits the memory that strangers can take. Ingest has one budget for bodies, and every port has one for connections.
+//! Anybody can send a body or open a connection, so an unverified one keeps its memory only while no other needs it. When
+//! memory runs short, the unverified one that started first is cut. The names here speak of bodies.
 
 use futures_util::future::{AbortHandle, AbortRegistration};
 use parking_lot::{Mutex, MutexGuard};
@@ -70,9 +71,17 @@ impl Budget {
     /// Protected bodies leave too little memory.
     pub fn reserve(&self, bytes: u64) -> Result<Reservation, Cut> {
         let (mut memory, _) = self.register(None);
-        memory.grow(bytes)?;
+        memory.grow_to(bytes)?;
         memory.protect()?;
         Ok(memory)
+    }
+
+    /// Cuts the body that would be next, if there is an unverified one.
+    pub fn cut_one(&self) {
+        let mut usage = self.lock();
+        if let Some(next) = usage.next_to_cut() {
+            usage.cut(next);
+        }
     }
 
     pub fn limit(&self) -> u64 {
@@ -97,13 +106,13 @@ fn network(address: IpAddr) -> IpAddr {
 }
 
 impl Reservation {
-    /// Reserves memory for more of the body. If that exceeds the budget, other bodies are cut first.
+    /// Raises the reservation to `bytes` in all, unless it is larger already. If that exceeds the budget, other bodies are cut first.
     ///
     /// # Errors
     /// This body was cut, now or earlier.
-    pub fn grow(&self, bytes: u64) -> Result<(), Cut> {
+    pub fn grow_to(&self, bytes: u64) -> Result<(), Cut> {
         let mut usage = self.budget.lock();
-        usage.grow(self.id, bytes)?;
+        usage.grow_to(self.id, bytes)?;
         usage.cut_to_limit();
         if usage.arriving.contains_key(&self.id) { Ok(()) } else { Err(Cut) }
     }
@@ -115,6 +124,11 @@ impl Reservation {
     pub fn protect(&mut self) -> Result<(), Cut> {
         self.protected_bytes = self.budget.lock().remove(self.id).ok_or(Cut)?.bytes;
         Ok(())
+    }
+
+    /// The size of a protected reservation.
+    pub fn bytes(&self) -> u64 {
+        self.protected_bytes
     }
 
     /// Corrects the size of a protected reservation. This cannot fail, because the memory is already in use.
@@ -134,8 +148,9 @@ impl Drop for Reservation {
 }
 
 impl Usage {
-    fn grow(&mut self, id: u64, bytes: u64) -> Result<(), Cut> {
+    fn grow_to(&mut self, id: u64, total: u64) -> Result<(), Cut> {
         let body = self.arriving.get_mut(&id).ok_or(Cut)?;
+        let bytes = total.saturating_sub(body.bytes);
         body.bytes += bytes;
         self.used += bytes;
         if let Some(sender) = body.sender {
@@ -197,7 +212,7 @@ mod tests {
         let budget = Budget::new(100);
         let (single, _) = budget.register(None);
         let (mut two, _) = budget.register(ADA);
-        assert_eq!((single.grow(60), two.grow(40)), (Ok(()), Ok(())));
+        assert_eq!((single.grow_to(60), two.grow_to(40)), (Ok(()), Ok(())));
         assert_eq!(two.protect(), Ok(()));
         assert_eq!(budget.used(), 100);
         drop(single);
@@ -213,10 +228,14 @@ mod tests {
         let (oldest, cut) = budget.register(None);
         let (older, _) = budget.register(None);
         let (new, _) = budget.register(None);
-        assert_eq!((oldest.grow(20), older.grow(70), new.grow(15)), (Ok(()), Ok(()), Ok(())));
+        assert_eq!((oldest.grow_to(20), older.grow_to(70), new.grow_to(15)), (Ok(()), Ok(()), Ok(())));
         assert!(cut.handle().is_aborted());
-        assert_eq!((oldest.grow(1), budget.used()), (Err(Cut), 85));
-        assert_eq!((older.grow(20), budget.used()), (Err(Cut), 15), "a body can be cut by its own request");
+        assert_eq!((oldest.grow_to(21), budget.used()), (Err(Cut), 85));
+        assert_eq!(
+            (older.grow_to(90), budget.used()),
+            (Err(Cut), 15),
+            "a body can be cut by its own request"
+        );
         drop((oldest, older, new));
         assert_eq!(budget.used(), 0);
     }
@@ -226,8 +245,8 @@ mod tests {
         let budget = Budget::new(100);
         let (mut verified, _) = budget.register(None);
         let (new, _) = budget.register(None);
-        assert_eq!((verified.grow(60), verified.protect()), (Ok(()), Ok(())));
-        assert_eq!((new.grow(40), new.grow(1)), (Ok(()), Err(Cut)));
+        assert_eq!((verified.grow_to(60), verified.protect()), (Ok(()), Ok(())));
+        assert_eq!((new.grow_to(40), new.grow_to(41)), (Ok(()), Err(Cut)));
         assert_eq!(budget.used(), 60);
     }
 
@@ -237,11 +256,11 @@ mod tests {
         let (from_bob, _) = budget.register(BOB);
         let (first, _) = budget.register(ADA);
         let (second, _) = budget.register(ADA);
-        assert_eq!((from_bob.grow(25), first.grow(40), second.grow(35)), (Ok(()), Ok(()), Ok(())));
+        assert_eq!((from_bob.grow_to(25), first.grow_to(40), second.grow_to(35)), (Ok(()), Ok(()), Ok(())));
         let (unknown, _) = budget.register(None);
-        assert_eq!(unknown.grow(50), Ok(()));
-        assert_eq!((first.grow(0), second.grow(0)), (Err(Cut), Err(Cut)));
-        assert_eq!((from_bob.grow(0), budget.used()), (Ok(()), 75));
+        assert_eq!(unknown.grow_to(50), Ok(()));
+        assert_eq!((first.grow_to(0), second.grow_to(0)), (Err(Cut), Err(Cut)));
+        assert_eq!((from_bob.grow_to(0), budget.used()), (Ok(()), 75));
     }
 
     #[test]

@@ -1,15 +1,10 @@
-//! Extracts the raw head of each request from the bytes of a connection. The tap parses just enough HTTP/1.1 framing to
-//! know where a body ends. If it meets anything else, it stops for good, and later requests on the connection are
-//! stored as actix parsed them.
-
-use std::collections::VecDeque;
+//! Follows one request through the bytes of a connection: keeps its head, and finds its end. The tap accepts all framing
+//! that actix does. After anything else it takes no more bytes, and actix responds with 400 or the request times out.
 
 /// The longest head to capture. Above actix's own limit of 128 KiB.
 const MAX_HEAD_BYTES: usize = 160 * 1024;
 /// actix's limit. It rejects requests with more headers with 431.
 pub const MAX_HEADERS: usize = 96;
-/// Limit for the heads of pipelined requests that wait for their handlers. More than actix reads ahead.
-const MAX_QUEUED_BYTES: usize = 512 * 1024;
 
 #[derive(Debug)]
 enum State {
@@ -18,7 +13,8 @@ enum State {
     /// Inside a body of known length. Contains the number of bytes left.
     Body(u64),
     Chunked(Chunk),
-    /// The tap has stopped.
+    Complete,
+    /// The framing is invalid, so the request has no end.
     Lost,
 }
 
@@ -27,7 +23,7 @@ enum Chunk {
     /// The line with the chunk size. `ended` is true after the last digit.
     Size {
         value: u64,
-        digits: u32,
+        has_digit: bool,
         ended: bool,
     },
     Data(u64),
@@ -39,62 +35,53 @@ enum Chunk {
     },
 }
 
-/// The tap of one connection.
+/// The tap of one request.
 #[derive(Debug)]
-pub struct HeadTap {
+pub(super) struct HeadTap {
     state: State,
-    heads: VecDeque<Vec<u8>>,
-    waiting: usize,
+    head: Option<Vec<u8>>,
 }
 
 impl Default for HeadTap {
     fn default() -> Self {
-        Self { state: State::Head(Vec::new()), heads: VecDeque::new(), waiting: 0 }
+        Self { state: State::Head(Vec::new()), head: None }
     }
 }
 
 impl HeadTap {
-    /// Processes the next bytes of the connection.
-    pub fn feed(&mut self, mut bytes: &[u8]) {
-        while !bytes.is_empty() {
+    /// Processes the next bytes of the connection. Returns how many of them belong to the request.
+    pub(super) fn feed(&mut self, bytes: &[u8]) -> usize {
+        let mut rest = bytes;
+        while !rest.is_empty() {
             let used = match &mut self.state {
-                State::Head(_) => self.head(bytes),
+                State::Head(_) => self.head(rest),
                 State::Body(left) => {
-                    let used = (*left).min(bytes.len() as u64) as usize;
+                    let used = (*left).min(rest.len() as u64) as usize;
                     *left -= used as u64;
                     if *left == 0 {
-                        self.state = State::Head(Vec::new());
+                        self.state = State::Complete;
                     }
                     used
                 }
-                State::Chunked(_) => self.chunked(bytes),
-                State::Lost => return,
+                State::Chunked(_) => self.chunked(rest),
+                State::Complete | State::Lost => break,
             };
-            bytes = &bytes[used..];
+            rest = &rest[used..];
         }
+        bytes.len() - rest.len()
     }
 
-    /// Takes the head of the next request to handle. `None` if the tap has stopped.
-    pub fn take(&mut self) -> Option<Vec<u8>> {
-        let head = self.heads.pop_front()?;
-        self.waiting -= head.len();
-        Some(head)
+    /// Takes the head, once it is complete.
+    pub(super) fn take(&mut self) -> Option<Vec<u8>> {
+        self.head.take()
     }
 
-    /// True between two requests. Also true if the tap has stopped, because then it cannot tell.
-    pub fn is_idle(&self) -> bool {
-        match &self.state {
-            State::Head(head) => head.is_empty() && self.heads.is_empty(),
-            State::Body(_) | State::Chunked(_) => false,
-            State::Lost => true,
-        }
+    pub(super) fn is_complete(&self) -> bool {
+        matches!(self.state, State::Complete)
     }
 
-    /// Stops the tap for good, for example when its heads no longer match the requests being handled.
-    pub fn give_up(&mut self) {
-        self.heads.clear();
-        self.waiting = 0;
-        self.state = State::Lost;
+    pub(super) fn is_lost(&self) -> bool {
+        matches!(self.state, State::Lost)
     }
 
     fn head(&mut self, bytes: &[u8]) -> usize {
@@ -109,18 +96,14 @@ impl HeadTap {
         for line in bytes[used..].split_inclusive(|byte| *byte == b'\n') {
             used += line.len();
             if head.len() + line.len() > MAX_HEAD_BYTES {
-                self.give_up();
+                self.state = State::Lost;
                 return used;
             }
             head.extend_from_slice(line);
             if head.ends_with(b"\n\r\n") || head.ends_with(b"\n\n") {
                 let head = std::mem::take(head);
                 self.state = after(&head).unwrap_or(State::Lost);
-                self.waiting += head.len();
-                self.heads.push_back(head);
-                if self.waiting > MAX_QUEUED_BYTES {
-                    self.give_up();
-                }
+                self.head = Some(head);
                 return used;
             }
         }
@@ -140,8 +123,8 @@ impl HeadTap {
         match chunk.byte(bytes[0]) {
             Step::Stay => {}
             Step::Next(next) => *chunk = next,
-            Step::End => self.state = State::Head(Vec::new()),
-            Step::Lost => self.give_up(),
+            Step::End => self.state = State::Complete,
+            Step::Lost => self.state = State::Lost,
         }
         1
     }
@@ -155,12 +138,12 @@ enum Step {
 }
 
 impl Chunk {
-    const START: Chunk = Chunk::Size { value: 0, digits: 0, ended: false };
+    const START: Chunk = Chunk::Size { value: 0, has_digit: false, ended: false };
 
     fn byte(&mut self, byte: u8) -> Step {
         match self {
-            Chunk::Size { value, digits, ended } => match byte {
-                b'\n' if *digits == 0 => Step::Lost,
+            Chunk::Size { value, has_digit, ended } => match byte {
+                b'\n' if !*has_digit => Step::Lost,
                 b'\n' if *value == 0 => Step::Next(Chunk::Trailer { empty: true }),
                 b'\n' => Step::Next(Chunk::Data(*value)),
                 _ if *ended => Step::Stay,
@@ -169,9 +152,9 @@ impl Chunk {
                     Step::Stay
                 }
                 _ => match (byte as char).to_digit(16) {
-                    Some(digit) if *digits < 15 => {
+                    Some(digit) if *value <= u64::MAX / 16 => {
                         *value = *value * 16 + u64::from(digit);
-                        *digits += 1;
+                        *has_digit = true;
                         Step::Stay
                     }
                     _ => Step::Lost,
@@ -200,11 +183,12 @@ impl Chunk {
 fn after(head: &[u8]) -> Option<State> {
     let mut headers = [httparse::EMPTY_HEADER; MAX_HEADERS];
     let mut request = httparse::Request::new(&mut headers);
-    if !request.parse(head).ok()?.is_complete() || request.method == Some("CONNECT") {
+    if !request.parse(head).ok()?.is_complete() {
         return None;
     }
     let mut length: Option<u64> = None;
     let mut chunked = false;
+    let mut is_tunnel = false;
     for header in request.headers.iter() {
         if header.name.eq_ignore_ascii_case("content-length") {
             let text = std::str::from_utf8(header.value).ok()?.trim();
@@ -214,22 +198,27 @@ fn after(head: &[u8]) -> Option<State> {
             }
             length = Some(given);
         } else if header.name.eq_ignore_ascii_case("transfer-encoding") {
-            chunked = std::str::from_utf8(header.value).ok()?.trim().eq_ignore_ascii_case("chunked");
-            if !chunked {
+            let coding = header.value.trim_ascii();
+            chunked = coding.eq_ignore_ascii_case(b"chunked");
+            // HTTP/1.0 has no chunks.
+            if request.version != Some(1) || !chunked && !coding.eq_ignore_ascii_case(b"identity") {
                 return None;
             }
         } else if header.name.eq_ignore_ascii_case("upgrade")
             && header.value.trim_ascii().eq_ignore_ascii_case(b"websocket")
         {
             // actix ignores other upgrades, such as h2c, which some clients offer with every first request.
-            return None;
+            is_tunnel = true;
         }
     }
     match (chunked, length) {
         (true, Some(_)) => None,
         (true, None) => Some(State::Chunked(Chunk::START)),
+        // For actix, all that follows is the body.
+        (false, _) if is_tunnel => Some(State::Body(u64::MAX)),
         (false, Some(left)) if left > 0 => Some(State::Body(left)),
-        _ => Some(State::Head(Vec::new())),
+        _ if request.method == Some("CONNECT") => Some(State::Body(u64::MAX)),
+        _ => Some(State::Complete),
     }
 }
 
@@ -240,14 +229,20 @@ mod tests {
     const GET: &[u8] = b"GET /a HTTP/1.1\r\nHost: x\r\n\r\n";
     const POST: &[u8] = b"POST /b HTTP/1.1\r\nContent-Length: 5\r\n\r\n";
     const CHUNKED: &[u8] = b"POST /c HTTP/1.1\r\ntransfer-encoding: Chunked\r\n\r\n";
-    const CHUNKS: &[u8] = b"5;ext=\"1\"\r\nhello\r\n0A\r\n0123456789\r\n0\r\nTrailer: GET / HTTP/1.1\r\n\r\n";
+    const CHUNKS: &[u8] = b"00000000000000000005;ext=\"1\"\r\nhello\r\n0A\r\n0123456789\r\n0\r\nTrailer: GET / HTTP/1.1\r\n\r\n";
 
     fn all(parts: &[&[u8]], step: usize) -> Vec<Vec<u8>> {
-        let mut tap = HeadTap::default();
-        for piece in parts.concat().chunks(step) {
-            tap.feed(piece);
+        let (mut tap, mut heads) = (HeadTap::default(), Vec::new());
+        for mut piece in parts.concat().chunks(step) {
+            while !piece.is_empty() && !tap.is_lost() {
+                piece = &piece[tap.feed(piece)..];
+                heads.extend(tap.take());
+                if tap.is_complete() {
+                    tap = HeadTap::default();
+                }
+            }
         }
-        std::iter::from_fn(|| tap.take()).collect()
+        heads
     }
 
     #[test]
@@ -270,11 +265,12 @@ mod tests {
             &b"POST / HTTP/1.1\r\nContent-Length: 5\r\nContent-Length: 6\r\n\r\n"[..],
             b"POST / HTTP/1.1\r\nContent-Length: 5\r\nTransfer-Encoding: chunked\r\n\r\n",
             b"POST / HTTP/1.1\r\nTransfer-Encoding: gzip, chunked\r\n\r\n",
+            b"GET / HTTP/1.0\r\nTransfer-Encoding: chunked\r\n\r\n",
             b"POST / HTTP/1.1\r\nUpgrade: WebSocket\r\n\r\n",
         ] {
             assert_eq!(all(&[bad, GET], 5), [bad.to_vec()]);
         }
-        assert_eq!(all(&[CHUNKED, b"xyz\r\n", GET], 5), Vec::<Vec<u8>>::new());
+        assert_eq!(all(&[CHUNKED, b"xyz\r\n", GET], 5), [CHUNKED.to_vec()]);
     }
 
     #[test]

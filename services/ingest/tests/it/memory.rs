@@ -1,0 +1,149 @@
+//! Requests without a valid signature cannot take more memory than the budget. Each test measures the peak of the process.
+
+use crate::stage::{SECRET, Stage, TIMEOUT, hub, post};
+use crate::vectors::{Sample, vectors};
+use futures_util::future::join_all;
+use hooks_core::config::DEFAULT_BODY_LIMIT;
+use hooks_testkit::http::{RawConnection, exchange, request};
+use hooks_testkit::until;
+use hooks_verify::{Verifier, presets};
+use serde_json::{Map, Value, json};
+
+const MIB: usize = 1 << 20;
+/// What verifying and explaining may take beside the budget, as `services/ingest/README.md` says.
+const BESIDE_THE_BUDGET: usize = 64 * MIB;
+
+const JSON: &str = "application/json";
+const FORM: &str = "application/x-www-form-urlencoded";
+const MULTIPART: &str = "multipart/form-data; boundary=b";
+
+/// A hostile body: its content type, its beginning, a text that is repeated, and its end.
+type Shape = (&'static str, String, &'static str, String);
+
+fn shapes() -> Vec<Shape> {
+    let part = "--b\r\nContent-Disposition: form-data; name=\"signature\"\r\n\r\n";
+    let (open, close) = ("[".repeat(120), format!("0{}", "]".repeat(120)));
+    let shapes = [
+        (JSON, open.as_str(), "0,", close.as_str()),
+        (JSON, "", "[", ""),
+        (JSON, r#"{"value":["#, r#"{"":0},"#, "0]}"),
+        (JSON, r#"{"notificationItems":["#, "{},", "0]}"),
+        (JSON, r#"{"Type":"Notification","#, r#""\n":0,"#, r#""a":0}"#),
+        (JSON, r#"{"signature":{"signature":"\ud800"#, r"\n", r#""}}"#),
+        (JSON, "\"", "ä", "\""),
+        (FORM, "", "&", ""),
+        (FORM, "bt_signature=a|&bt_payload=a&signature=", "+", ""),
+        (MULTIPART, part, "x", "\r\n--b--"),
+        (MULTIPART, "--b\r\n", "h", ""),
+    ];
+    shapes.map(|(kind, start, repeated, end)| (kind, start.to_owned(), repeated, end.to_owned())).into()
+}
+
+fn body((_, start, repeated, end): &Shape, length: usize) -> Vec<u8> {
+    format!("{start}{}{end}", repeated.repeat((length - start.len() - end.len()) / repeated.len())).into()
+}
+
+fn scaled(size: usize) -> usize {
+    let percent =
+        std::env::var("HOOKS_TEST_HOSTILE_PERCENT").map_or(10, |text| text.parse().expect("a number"));
+    size * percent / 100
+}
+
+/// Fails if the process has ever used `allowed` bytes more than `before_kib`.
+fn assert_grew_less(stage: &Stage, before_kib: u64, allowed: usize, what: &str) {
+    let grown = (stage.service.peak_kib().saturating_sub(before_kib) << 10) as usize;
+    println!("{what}: from {} MiB to {} MiB", before_kib >> 10, stage.service.peak_kib() >> 10);
+    assert!(grown < allowed, "{what}: grew by {} MiB, more than {} MiB", grown / MIB, allowed / MIB);
+}
+
+/// A genuine request of every preset. Its headers make the scheme go on to the body.
+fn sample_of_each_preset() -> Vec<Sample> {
+    let vectors = vectors();
+    // `ip` reads no body.
+    let presets = presets().filter(|preset| preset.alias_of.is_none() && preset.name != "ip");
+    let samples = presets.enumerate().map(|(number, preset)| {
+        let is_own = |vector: &&Value| vector["provider"] == preset.name && vector["expect"] == "ok";
+        let mut vector = vectors.iter().find(is_own).unwrap_or(&vectors[0]).clone();
+        vector["provider"] = json!(preset.name);
+        Sample::new(number, vector)
+    });
+    samples.collect()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn hostile_bodies_of_every_shape_stay_within_the_budget_for_every_preset() {
+    let samples = sample_of_each_preset();
+    let sources: Map<String, Value> = samples.iter().map(|it| (it.source.clone(), it.config())).collect();
+    let stage = Stage::with(&json!({"sources": sources}).to_string()).await;
+    let before = stage.service.rss_kib();
+    for sample in &samples {
+        let verifier = Verifier::compile(&sample.record.settings()).expect("it compiles").verifier;
+        let length = scaled(verifier.body_size_limit().unwrap_or(DEFAULT_BODY_LIMIT) as usize);
+        for shape in shapes() {
+            let is_kept = |name: &str| {
+                !["content-type", "content-length", "authorization"].contains(&&*name.to_lowercase())
+            };
+            let headers = sample.record.headers.iter().map(|(name, value)| (name.as_str(), value.as_str()));
+            let headers: Vec<_> =
+                headers.filter(|(name, _)| is_kept(name)).chain([("Content-Type", shape.0)]).collect();
+            let path = format!("/ingest/{}", sample.source);
+            let response =
+                exchange(stage.address, &request("POST", &path, &headers, &body(&shape, length))).await;
+            assert!(![413, 500].contains(&response.status), "{path}: {}", response.text());
+        }
+        // One request at a time has its body in the budget.
+        assert_grew_less(
+            &stage,
+            before,
+            scaled(50 * MIB) + BESIDE_THE_BUDGET,
+            verifier.preset().unwrap_or_default(),
+        );
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn explaining_a_hostile_request_takes_little_memory() {
+    let shapes = shapes();
+    let source = json!({"verifier": "github", "secret": SECRET, "public_url": "https://relay.example/in"});
+    let sources: Map<String, Value> =
+        (0..=shapes.len()).map(|at| (format!("s{at}"), source.clone())).collect();
+    let stage = Stage::with(&json!({"sources": sources}).to_string()).await;
+    let before = stage.service.rss_kib();
+    let wrong = hub("d", b"another body");
+    for (at, shape) in shapes.iter().enumerate() {
+        assert_eq!(stage.post(&format!("s{at}"), &wrong, &body(shape, 998_241)).await.status, 401);
+    }
+    // The doctor tries URLs from the headers, with and without each part of their path.
+    let urls = ["X-Original-URL", "X-Forwarded-Uri", "X-Forwarded-Prefix"]
+        .map(|name| (name.into(), "/a".repeat(15_000)));
+    let last = format!("s{}", shapes.len());
+    assert_eq!(stage.post(&last, &[wrong, urls.into()].concat(), &[b'x'; 100_000]).await.status, 401);
+    until(TIMEOUT, "all requests to be explained", async || {
+        let explained: i64 = stage.db.query_one("select count(*) from rejected_requests", &[]).await.get(0);
+        if explained as usize > shapes.len() { Ok(()) } else { Err(explained) }
+    })
+    .await;
+    assert_grew_less(&stage, before, BESIDE_THE_BUDGET, "explaining");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn unsigned_uploads_take_no_more_memory_than_the_budget() {
+    // At a tenth, what the budget does not count would hide the difference.
+    let (budget, length) = (scaled(256 * MIB).max(64 * MIB), scaled(20 * MIB).max(5 * MIB));
+    let yaml = format!(
+        "ingest: {{byte_budget: {budget}}}\nsources: {{hub: {{verifier: github, secret: {SECRET}}}}}"
+    );
+    let stage = Stage::with(&yaml).await;
+    let before = stage.service.rss_kib();
+    let upload = post("hub", &Vec::new(), &vec![b'x'; length]);
+    let stalled = join_all((0..40).map(async |_| {
+        let mut connection = RawConnection::connect(stage.address).await;
+        // The service cuts most of them.
+        let _ = connection.send(&upload[..upload.len() - 1]).await;
+        connection
+    }));
+    let _stalled = stalled.await;
+    assert_eq!(stage.post("hub", &hub("d", b"1"), b"1").await.status, 200);
+    // A connection that uploads has half a megabyte of buffers.
+    assert_grew_less(&stage, before, budget + 40 * MIB, "uploads");
+}

@@ -1,0 +1,110 @@
+//! What a client without credentials can cost ingest, subscribe and the inspector by the way it uses connections.
+
+use crate::full_relay::{KEY, Relay};
+use crate::relay::{ADMIN, TIMEOUT};
+use futures_util::future::join_all;
+use hooks_testkit::http::{RawConnection, get};
+use hooks_testkit::process::Service;
+use hooks_testkit::until;
+use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+
+const SOURCES: &str = "  shop: {verifier: generic_api_key, secret: KEY}";
+const WHOLE: &[u8] = b"GET /nowhere HTTP/1.1\r\nHost: localhost\r\n\r\n";
+const BEGUN: &[u8] = b"GET /nowhere HTTP/1.1\r\nHost: localhost\r\nX-Long: ";
+
+/// Each service, with its memory for the connections of strangers in MiB.
+fn services(relay: &Relay) -> [(&Service, u64); 3] {
+    [(&relay.ingest, 128), (&relay.subscribe, 128), (&relay.inspector, 32)]
+}
+
+/// A connection that has had one request and its response.
+async fn used_connection(service: &Service) -> RawConnection {
+    let mut connection = RawConnection::connect(service.address().await).await;
+    connection.send(WHOLE).await.expect("send");
+    assert_eq!(connection.recv().await.expect("a response").status, 404);
+    connection
+}
+
+async fn metric(service: &Service, name: &str) -> u64 {
+    let text = get(service.admin().await, "/metrics", &[]).await.text();
+    text.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' ')?.parse().ok()).expect(name)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn every_head_has_a_time_limit() {
+    let relay = Relay::start(SOURCES).await;
+    let checks = services(&relay).map(async |(service, _)| {
+        let mut first = RawConnection::connect(service.address().await).await;
+        let (mut second, mut pipelined) = (used_connection(service).await, used_connection(service).await);
+        let mut idle = used_connection(service).await;
+        first.send(BEGUN).await.expect("send");
+        second.send(BEGUN).await.expect("send");
+        pipelined.send(&[WHOLE, BEGUN].concat()).await.expect("send");
+        assert_eq!(pipelined.recv().await.expect("a response").status, 404);
+        for mut stalled in [first, second, pipelined] {
+            let response =
+                stalled.recv_within(TIMEOUT, hooks_testkit::http::Body::Declared).await.expect("a response");
+            assert_eq!((response.status, response.text()), (408, "the request head took too long\n".into()));
+            assert!(stalled.closed_within(TIMEOUT).await);
+        }
+        // The limit starts with the first byte.
+        idle.send(WHOLE).await.expect("send");
+        assert_eq!(idle.recv().await.expect("a response").status, 404);
+        assert_eq!(metric(service, "hooks_http_slow_heads_total").await, 3);
+    });
+    join_all(checks).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn stalled_heads_displace_each_other_but_no_listener_or_new_request() {
+    let Rlimit { maximum, .. } = getrlimit(Resource::Nofile);
+    setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum }).expect("more descriptors");
+    let relay = Relay::start(SOURCES).await;
+    let mut listener = relay.listen(ADMIN, "shop").await;
+    let stalled = [BEGUN, &[b'a'; 120_000]].concat();
+    for (service, budget) in services(&relay) {
+        let before = service.rss_kib();
+        let mut strangers = Vec::new();
+        for _ in 0..1000 {
+            let mut connection = used_connection(service).await;
+            connection.send(&stalled).await.expect("send");
+            strangers.push(connection);
+        }
+        until(TIMEOUT, "the oldest to be closed", async || {
+            metric(service, "hooks_http_connections").await < 300
+        })
+        .await;
+        assert!(metric(service, "hooks_http_connections_dropped_total").await > 0);
+        assert!(strangers[0].closed_within(TIMEOUT).await || strangers[0].recv().await.is_ok());
+        relay.store("/ingest/shop", &[("X-API-Key", KEY)], b"{}").await;
+        assert_eq!(relay.get(ADMIN, "/api/sources").await.status, 200);
+        listener.next_message(TIMEOUT).await;
+        let grown = (service.peak_kib() - before) >> 10;
+        println!("from {} MiB, grew by {grown} MiB", before >> 10);
+        assert!(grown < budget + 16, "grew by {grown} MiB");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn pipelined_requests_are_parsed_one_at_a_time() {
+    let relay = Relay::start(SOURCES).await;
+    // The first request of each connection waits for its token to be looked up.
+    let blocker = relay.db.client().await;
+    blocker.batch_execute("begin; lock table tokens").await.expect("a lock");
+    let waiting =
+        format!("GET /subscribe/shop HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer {ADMIN}x\r\n\r\n");
+    let requests = [waiting.as_bytes(), &b"GET / HTTP/1.1\r\nHost:x\r\n\r\n".repeat(2000)].concat();
+    let before = relay.subscribe.rss_kib();
+    let mut strangers = Vec::new();
+    for _ in 0..100 {
+        let mut connection = RawConnection::connect(relay.subscribe.address().await).await;
+        connection.send(&requests).await.expect("send");
+        strangers.push(connection);
+    }
+    until(TIMEOUT, "all connections", async || {
+        metric(&relay.subscribe, "hooks_http_connections").await >= 100
+    })
+    .await;
+    let grown = (relay.subscribe.peak_kib() - before) >> 10;
+    assert!(grown < 32, "grew by {grown} MiB");
+}
