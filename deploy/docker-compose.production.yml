@@ -69,7 +69,33 @@ services:
     build: *build
     environment:
       <<: *production
+      # Removes the URL of docker-compose.yml. Workers read responses from the internet, and that role can delete everything.
+      HOOKS_MAINTENANCE_DATABASE_URL: ""
     volumes: *config
+
+  # Deletes expired data and creates partitions. It opens no port and connects only to the database.
+  maintenance:
+    image: ${HOOKS_IMAGE:-hooks}-push-worker:${HOOKS_TAG:-production}
+    # `push-worker` builds or pulls this image.
+    pull_policy: never
+    command: ["--maintain"]
+    # Not the user of the workers.
+    user: "10002:10002"
+    restart: unless-stopped
+    read_only: true
+    cap_drop: [ALL]
+    security_opt: ["no-new-privileges:true"]
+    environment:
+      <<: *production
+      HOOKS_LOG_LEVEL: ${HOOKS_LOG_LEVEL:-}
+      HOOKS_MAINTENANCE_DATABASE_URL: postgres://hooks_maintenance:${HOOKS_MAINTENANCE_PASSWORD:?set it in .env}@postgres:5432/hooks
+    volumes: *config
+    # `hooksctl doctor` and the alert HooksMaintenanceLate check its results instead.
+    healthcheck:
+      disable: true
+    depends_on:
+      migrate:
+        condition: service_completed_successfully
 
   inspector:
     image: ${HOOKS_IMAGE:-hooks}-inspector:${HOOKS_TAG:-production}

@@ -24,6 +24,14 @@ create table hooks_relay.service_instances (
     revision bigint
 );
 
+-- The last run of maintenance that did all its work. There is no row until one has.
+create table hooks_relay.last_maintenance (
+    singleton bool primary key default true check (singleton),
+    completed_at timestamptz not null,
+    -- From this time on, `hooksctl doctor` and the alert report that the next run is late.
+    late_at timestamptz not null
+);
+
 -- Sequence numbers ----------------------------------------------------------------------------------------------------
 
 create table hooks_relay.log_state (

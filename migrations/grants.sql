@@ -73,10 +73,15 @@ grant execute on function hooks_relay.lock_sources, hooks_relay.add_source_secre
 grant select on hooks_relay.claim_protocol, hooks_relay.push_subscriptions, hooks_relay.subscription_capacity
     to PREFIX_push_worker, PREFIX_inspector;
 grant select on hooks_relay.subscription_backlog to PREFIX_inspector;
-grant select, update on hooks_relay.subscription_cursors to PREFIX_push_worker;
+-- Not `state`, `source` or `filter_id`: only operators resume a subscription or change its source or filter.
+grant select, update (cursor, last_claimed_at, last_new_at, rate_left, rate_at, caught_up_at, last_attempt_succeeded,
+        consecutive_failures, failing_since, last_failure_at, last_status, last_error, recovered_at, window_size,
+        window_reason, window_version, baseline_seconds, baseline_failures, baseline_until, backoff_until, backoff_seconds)
+    on hooks_relay.subscription_cursors
+    to PREFIX_push_worker;
 grant select, insert, update on hooks_relay.deliveries to PREFIX_push_worker, PREFIX_inspector;
 grant select, insert on hooks_relay.attempts to PREFIX_push_worker;
-grant select on hooks_relay.system_notices to PREFIX_push_worker;
+grant select on hooks_relay.system_notices, hooks_relay.last_maintenance to PREFIX_push_worker;
 grant select on hooks_relay.subscription_settings, hooks_relay.failing_subscriptions to PREFIX_push_worker;
 grant select, update on hooks_relay.subscription_tests to PREFIX_push_worker;
 grant select, insert on hooks_relay.subscription_tests to PREFIX_inspector;
@@ -87,7 +92,6 @@ grant select on hooks_relay.attempts to PREFIX_inspector;
 grant select on hooks_relay.deliveries to PREFIX_subscribe;
 grant select (id, name, source) on hooks_relay.push_subscriptions to PREFIX_subscribe;
 grant select, insert on hooks_relay.audit to PREFIX_inspector;
-grant insert on hooks_relay.audit to PREFIX_push_worker;
 
 -- Accounts and pages. The inspector can only add audit rows; maintenance deletes old ones as the owner.
 grant select, insert, update on hooks_relay.users, hooks_relay.invites, hooks_relay.pairings to PREFIX_inspector;

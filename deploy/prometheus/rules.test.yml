@@ -75,6 +75,13 @@ tests:
               summary: No push-worker reports how long deliveries have been due
               action: "Check that these rules match the running build. Look at /metrics of a push-worker."
       - eval_time: 10m
+        alertname: HooksMaintenanceNoData
+        exp_alerts:
+          - exp_labels: {severity: ticket}
+            exp_annotations:
+              summary: No push-worker reports when maintenance has last completed
+              action: "Check that these rules match the running build. Look at /metrics of a push-worker."
+      - eval_time: 10m
         alertname: HooksDatabaseQueriesNoData
         exp_alerts:
           - exp_labels: {severity: ticket}
@@ -122,6 +129,34 @@ tests:
       - {eval_time: 50m, alertname: HooksDatabaseQueriesNoData}
       - {eval_time: 50m, alertname: HooksDiskFills}
       - {eval_time: 50m, alertname: HooksDiskNoData}
+
+  - name: maintenance starts late, runs once, and stops
+    interval: 1m
+    input_series:
+      - {series: 'up{job="hooks", service="push-worker", instance="a"}', values: '1x240'}
+      - {series: 'hooks_push_maintenance_completed_timestamp_seconds{instance="a"}', values: '0x19 1200x220'}
+      - {series: 'hooks_push_maintenance_deadline_timestamp_seconds{instance="a"}', values: '0x19 12000x220'}
+      # A worker that has never reached the database.
+      - {series: 'hooks_push_maintenance_completed_timestamp_seconds{instance="b"}', values: '0x240'}
+      - {series: 'hooks_push_maintenance_deadline_timestamp_seconds{instance="b"}', values: '0x240'}
+    alert_rule_test:
+      - {eval_time: 5m, alertname: HooksMaintenanceLate}
+      - eval_time: 15m
+        alertname: HooksMaintenanceLate
+        exp_alerts:
+          - exp_labels: {severity: ticket}
+            exp_annotations:
+              summary: Maintenance has never completed
+              action: "Expired data is not deleted. Check that the maintenance job runs, and read its log. See shared/docs/guides/retention.md."
+      - {eval_time: 3h, alertname: HooksMaintenanceLate}
+      - {eval_time: 3h, alertname: HooksMaintenanceNoData}
+      - eval_time: 4h
+        alertname: HooksMaintenanceLate
+        exp_alerts:
+          - exp_labels: {severity: ticket}
+            exp_annotations:
+              summary: Maintenance has not completed since 1970-01-01 00:20:00 +0000 UTC
+              action: "Expired data is not deleted. Check that the maintenance job runs, and read its log. See shared/docs/guides/retention.md."
 
   - name: ingest without its database
     interval: 1m

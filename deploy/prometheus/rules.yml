@@ -127,6 +127,26 @@ groups:
           summary: "A delivery failed because every worker that claimed it died"
           action: "Run hooksctl deliveries list --state failed. The event is still stored."
 
+      - alert: HooksMaintenanceLate
+        # The workers read both times from the database. They are 0 until a run has completed, so that fires too.
+        expr: |
+          max(hooks_push_maintenance_completed_timestamp_seconds)
+          and on() max(hooks_push_maintenance_deadline_timestamp_seconds) < time()
+        for: 10m
+        labels: {severity: ticket}
+        annotations:
+          summary: "Maintenance has {{ if eq $value 0.0 }}never completed{{ else }}not completed since {{ $value | humanizeTimestamp }}{{ end }}"
+          action: "Expired data is not deleted. Check that the maintenance job runs, and read its log. See shared/docs/guides/retention.md."
+
+      - alert: HooksMaintenanceNoData
+        # Workers respond, but do not report this metric, so the alert above cannot fire.
+        expr: absent(hooks_push_maintenance_deadline_timestamp_seconds) and on() max(up{job="hooks", service="push-worker"}) == 1
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "No push-worker reports when maintenance has last completed"
+          action: "Check that these rules match the running build. Look at /metrics of a push-worker."
+
       - alert: HooksListenDown
         # Everything still works by polling, but later.
         expr: min by (instance) (hooks_subscribe_listen_healthy) == 0

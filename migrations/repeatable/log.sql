@@ -70,7 +70,7 @@ for each row execute function hooks_relay.keep_replay_numbers_rising();
 
 -- Events --------------------------------------------------------------------------------------------------------------
 
--- Lets ingest create a partition. Push-workers create a week ahead every hour, but an installation may have none, or
+-- Lets ingest create a partition. Maintenance creates a week ahead every hour, but it may not be set up, or
 -- may have been stopped for longer. Of concurrent callers, the first one succeeds and the others get false.
 create or replace function hooks_relay.ensure_events_partition(day date) returns bool
     language plpgsql security definer set search_path = pg_catalog, pg_temp as $$

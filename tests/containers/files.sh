@@ -23,6 +23,12 @@ HOOKS_SECRET_KEYS=a
 HOOKS_CONFIG_FILE=./deploy/hooks.production.yaml"
 docker compose --env-file .env.example config -q
 docker compose --env-file "$scratch/own.env" "${production[@]}" config -q
+# After Compose has merged the files, the workers have neither the URL nor the password of maintenance.
+merged() { HOOKS_MAINTENANCE_PASSWORD=of-maintenance docker compose --env-file "$scratch/own.env" "${production[@]}" config | sed -n "/^  $1:\$/,/^  [a-z]/p"; }
+grep -q of-maintenance <<< "$(merged maintenance)" || fault "maintenance does not get its password"
+workers=$(merged push-worker)
+grep -q hooks_push_worker <<< "$workers" && ! grep -qE 'of-maintenance|hooks_maintenance' <<< "$workers" \
+  || fault "the push-workers get the role of maintenance"
 # Prints the images of hooks in a Compose project, with the example's variables and those in $1.
 images() {
   cat .env.example "$scratch/own.env" - <<< "$1" > "$scratch/images.env"

@@ -9,5 +9,6 @@ resources:
   - subscribe.yaml
   - inspector.yaml
   - push-worker.yaml
+  - maintenance.yaml
   - autoscaling.yaml
   - network.yaml

@@ -44,8 +44,6 @@ spec:
               value: production
             - name: HOOKS_PUSH_WORKER_DATABASE_URL
               valueFrom: {configMapKeyRef: {name: hooks-database, key: push-worker}}
-            - name: HOOKS_MAINTENANCE_DATABASE_URL
-              valueFrom: {configMapKeyRef: {name: hooks-database, key: maintenance}}
             - name: HOOKS_SECRET_KEYS_FILE
               value: /run/secrets/hooks/keys/keys
           # Checks only the process, so that a database outage restarts no pods.
@@ -85,7 +83,6 @@ spec:
             secretName: hooks-database-passwords
             items:
               - {key: push_worker, path: push_worker}
-              - {key: maintenance, path: maintenance}
         - name: keys
           secret: {secretName: hooks-secret-keys}
 ---

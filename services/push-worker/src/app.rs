@@ -69,7 +69,7 @@ pub struct Running {
 }
 
 impl service::Running for Running {
-    const TASK: Option<service::Task> = Some(maintenance::ONCE);
+    const TASKS: &[service::Task] = maintenance::JOBS;
 
     fn check(config: &Config) -> Result<(), StartError> {
         Target::primary(config)?;

@@ -1,5 +1,5 @@
-//! Sends every event of a source to the URLs that subscribe to it, at least once (see README.md), and runs database
-//! maintenance in the background.
+//! Sends every event of a source to the URLs that subscribe to it, at least once (see README.md), and contains the
+//! maintenance of the database.
 //!
 //! Each folder imports only from those after it: `claim`, `record`, `attempt`, `limits`, `store`, `work`. `app` connects them.
 

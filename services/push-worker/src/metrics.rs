@@ -42,6 +42,10 @@ hooks_core::metrics! {
         oldest_due_seconds: Gauge<f64, AtomicU64>;
         "Seconds for which every try of a subscription has failed; the 100 that have failed longest"
         failing_seconds: Family<SubscriptionLabel, Gauge<f64, AtomicU64>>;
+        "Unix time of the last complete run of maintenance, in any process; 0 if none is known"
+        maintenance_completed_timestamp_seconds: Gauge;
+        "Unix time after which maintenance is late; 0 if no complete run is known"
+        maintenance_deadline_timestamp_seconds: Gauge;
         "Deliveries that this worker holds"
         in_flight: Gauge;
         "Deliveries claimed"

@@ -68,23 +68,24 @@ pub enum Reloaded {
     NeedsStart,
 }
 
-/// Work that a program does once instead of serving, if its flag is given.
+/// Work that a program does instead of serving, if its flag is given.
 #[derive(Debug, Clone, Copy)]
 pub struct Task {
     /// The long flag, without dashes.
     pub flag: &'static str,
     pub help: &'static str,
-    pub run: fn(Config) -> LocalBoxFuture<'static, TaskResult>,
+    /// Gets the path of the configuration file.
+    pub run: fn(PathBuf) -> LocalBoxFuture<'static, TaskResult>,
 }
 
-/// The line that a [`Task`] prints, or why it failed.
-pub type TaskResult = Result<String, Box<dyn std::error::Error>>;
+/// The line that a [`Task`] prints at its end, if any, or why it failed.
+pub type TaskResult = Result<Option<String>, Box<dyn std::error::Error>>;
 
 /// A running service.
 // Only `run` uses the futures, on a single task, so they need not be `Send`.
 #[allow(async_fn_in_trait)]
 pub trait Running: Sized {
-    const TASK: Option<Task> = None;
+    const TASKS: &[Task] = &[];
 
     /// Rejects a configuration with which the service cannot start. A reload stops the running service once this
     /// check has passed, so it must find every error that the start would find.
@@ -104,19 +105,20 @@ pub async fn run<R: Running>(
     about: &'static str,
     start: impl AsyncFn(Config, &Addresses) -> Result<R, StartError>,
 ) -> ExitCode {
-    let flag =
-        R::TASK.map(|task| Arg::new(task.flag).long(task.flag).help(task.help).action(ArgAction::SetTrue));
-    let flag = flag.map(|flag| flag.conflicts_with_all(["check_config", "healthcheck"]));
+    let flags = R::TASKS.iter().map(|task| {
+        let flag = Arg::new(task.flag).long(task.flag).help(task.help).action(ArgAction::SetTrue);
+        flag.group("task").conflicts_with_all(["check_config", "healthcheck"])
+    });
     let matches = ServiceArgs::command()
         .name(service.program())
         .about(about)
         .mut_arg("listen", |arg| arg.default_value(service.ports().listen))
         .mut_arg("admin_listen", |arg| arg.default_value(service.ports().admin))
-        .args(flag)
+        .args(flags)
         .get_matches();
     let args = ServiceArgs::from_arg_matches(&matches).unwrap_or_else(|error| error.exit());
-    let result = match R::TASK.filter(|task| matches.get_flag(task.flag)) {
-        Some(task) => run_task(service, &args, task).await.map(|line| println!("{line}")),
+    let result = match R::TASKS.iter().find(|task| matches.get_flag(task.flag)) {
+        Some(task) => run_task(service, &args, task).await,
         None => serve(service, &args, start).await.map_err(Into::into),
     };
     match result {
@@ -128,9 +130,17 @@ pub async fn run<R: Running>(
     }
 }
 
-async fn run_task(service: Service, args: &ServiceArgs, task: Task) -> TaskResult {
+async fn run_task(
+    service: Service,
+    args: &ServiceArgs,
+    task: &Task,
+) -> Result<(), Box<dyn std::error::Error>> {
+    production::check()?;
     crate::logging::start(service.name());
-    (task.run)(config::load(&args.config, service)?).await
+    if let Some(line) = (task.run)(args.config.clone()).await? {
+        println!("{line}");
+    }
+    Ok(())
 }
 
 async fn serve<R: Running>(
@@ -199,7 +209,10 @@ async fn serve<R: Running>(
 }
 
 /// Returns a token that SIGTERM or SIGINT cancels.
-fn cancel_on_signals() -> std::io::Result<CancellationToken> {
+///
+/// # Errors
+/// If the signal handlers cannot be installed.
+pub fn cancel_on_signals() -> std::io::Result<CancellationToken> {
     let mut term = signal(SignalKind::terminate())?;
     let mut int = signal(SignalKind::interrupt())?;
     let shutdown = CancellationToken::new();

@@ -12,6 +12,9 @@ const TO_JSON: &str = "import json, sys, yaml; json.dump(list(yaml.safe_load_all
 /// The services that accept requests from outside.
 const PUBLIC: [&str; 3] = ["ingest", "inspector", "subscribe"];
 
+/// The Deployment that opens no port, and that an eviction may stop at any time.
+const MAINTENANCE: &str = "maintenance";
+
 /// Checks selectors, ports, keys, mounts, policies and security contexts of the example overlay.
 pub async fn kubernetes_objects_are_consistent() {
     let mount = format!("{}:/repository:ro", repository().display());
@@ -117,6 +120,9 @@ fn probes_and_selectors_fit(workload: &Value) {
         return;
     }
     assert!(selects(&workload["spec"]["selector"], labels(workload)), "{name}: does not select its own pods");
+    if name == MAINTENANCE {
+        return;
+    }
     for spread in list(&pod(workload)["topologySpreadConstraints"]) {
         assert!(selects(&spread["labelSelector"], labels(workload)), "{name}: does not spread its own pods");
     }
@@ -223,7 +229,7 @@ fn services_ingresses_and_autoscalers_have_targets(objects: &Objects) {
     for budget in objects.by_kind("PodDisruptionBudget") {
         assert_eq!(objects.selected(&budget["spec"]["selector"]).len(), 1, "{budget}");
     }
-    let deployments = objects.by_kind("Deployment").count();
+    let deployments = objects.by_kind("Deployment").filter(|one| component(one) != MAINTENANCE).count();
     assert_eq!(objects.by_kind("PodDisruptionBudget").count(), deployments, "one budget per deployment");
     for scaler in objects.by_kind("HorizontalPodAutoscaler") {
         let target = objects.named("Deployment", &scaler["spec"]["scaleTargetRef"]["name"]);

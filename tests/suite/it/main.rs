@@ -18,6 +18,7 @@ mod kit_receiver;
 mod kit_sse;
 mod leaks;
 mod links;
+mod maintenance;
 mod managed_delivery;
 mod managed_sources;
 mod matching;

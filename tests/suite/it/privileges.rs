@@ -6,18 +6,17 @@ use hooks_testkit::db::TestDb;
 
 const ROLES: [&str; 5] = ["ingest", "subscribe", "push_worker", "inspector", "reports"];
 
-/// The writes that are allowed on the most important tables ([`TABLES`]). All others must fail.
-const MAY_WRITE: [(&str, &str, &str); 19] = [
+/// The writes that are allowed on the most important tables ([`TABLES`]). All others must fail. Grants of
+/// single columns are not listed.
+const MAY_WRITE: [(&str, &str, &str); 17] = [
     ("ingest", "INSERT", "events"),
     ("ingest", "INSERT", "source_heads"),
     ("ingest", "UPDATE", "source_heads"),
     ("ingest", "INSERT", "event_days"),
     ("ingest", "UPDATE", "event_days"),
-    ("push_worker", "UPDATE", "subscription_cursors"),
     ("push_worker", "INSERT", "deliveries"),
     ("push_worker", "UPDATE", "deliveries"),
     ("push_worker", "INSERT", "attempts"),
-    ("push_worker", "INSERT", "audit"),
     ("inspector", "INSERT", "push_subscriptions"),
     ("inspector", "UPDATE", "push_subscriptions"),
     ("inspector", "INSERT", "subscription_cursors"),
@@ -112,6 +111,23 @@ async fn no_role_can_change_the_schema_or_partitions() {
             let error = client.batch_execute(&sql).await.expect_err(&sql);
             assert_eq!(error.code().map(|code| code.code()), Some("42501"), "{role}: {sql}: {error:?}");
         }
+    }
+}
+
+#[tokio::test]
+async fn worker_cannot_resume_or_redirect_a_subscription_or_hide_late_maintenance() {
+    let db = TestDb::create().await;
+    let client = db.client_for("push_worker").await;
+    client.batch_execute("update subscription_cursors set cursor = cursor").await.expect("it moves cursors");
+    for sql in [
+        "update subscription_cursors set state = 'active'",
+        "update subscription_cursors set source = 'other'",
+        "update subscription_cursors set filter_id = null",
+        "insert into last_maintenance (completed_at, late_at) values (now(), 'infinity')",
+        "update last_maintenance set late_at = 'infinity'",
+    ] {
+        let error = client.batch_execute(sql).await.expect_err(sql);
+        assert_eq!(error.code().map(|code| code.code()), Some("42501"), "{sql}: {error:?}");
     }
 }
 

@@ -132,6 +132,10 @@ Ctrl-C stops everything. Your data stays in .hooks/.";
     assert_eq!(first, expected.trim_start(), "\n{first}\n");
     let (code, help) = screen::run(project.launch(&["--help"])).await;
     assert_eq!((code, help.as_str()), (0, include_str!("first_minutes_help.txt").trim_end()), "\n{help}\n");
+    until(TIMEOUT, "the first run of maintenance", async || {
+        !project.run(&["doctor"]).await.stdout.contains("Maintenance")
+    })
+    .await;
     let (code, summary) = screen::run(project.launch(&["doctor"])).await;
     let summary = summary.replace(version, "X.Y.Z");
     let expected = "

@@ -1,4 +1,4 @@
-//! Updates the readiness condition `protocol` (L12) and the metrics about pending deliveries.
+//! Updates the readiness condition `protocol` (L12) and the metrics about pending deliveries and maintenance.
 
 use crate::metrics::Metrics;
 use crate::store;
@@ -37,6 +37,10 @@ async fn update(pool: &Pool, ours: i32, metrics: &Metrics, readiness: &Readiness
         metrics.open_deliveries.set(depth.open);
         metrics.due_deliveries.set(depth.due);
         metrics.oldest_due_seconds.set(depth.oldest);
+    }
+    if let Ok(last) = store::last_maintenance(&connection).await {
+        metrics.maintenance_completed_timestamp_seconds.set(last.completed_at);
+        metrics.maintenance_deadline_timestamp_seconds.set(last.late_at);
     }
     if let Ok(failing) = store::failing_longest(&connection).await {
         metrics.set_failing(failing);

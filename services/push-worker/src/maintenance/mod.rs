@@ -1,5 +1,6 @@
-//! Database maintenance: creates partitions in advance, applies retention, and deletes old rows. Every push-worker runs
-//! it regularly, and `hooks-push-worker --maintain-once` on demand. An advisory lock allows only one run at a time.
+//! Database maintenance: creates partitions in advance, applies retention, and deletes old rows. In production it is a
+//! job of its own (`job.rs`), because its role can delete everything. A push-worker that has that role also runs it
+//! (`task.rs`). An advisory lock allows only one run at a time.
 //!
 //! Retention keeps events that a subscription's cursor or an open delivery still needs, up to the backlog limit. Then
 //! the deliveries fail as expired, the cursor moves past the events, and an event on `hooks.system` reports it.
@@ -10,6 +11,7 @@
 mod backlog;
 mod error;
 mod history;
+mod job;
 mod partition;
 mod report;
 mod retention;
@@ -20,8 +22,9 @@ mod statements;
 mod task;
 
 pub use error::Error;
+pub use job::JOBS;
 pub use report::Report;
 pub use run::{RunResult, open, run_once};
 pub use settings::Settings;
 pub use statements::STATEMENTS;
-pub use task::{CONDITION, ONCE, Schedule, spawn, target};
+pub use task::{CONDITION, Schedule, spawn, target};

@@ -68,6 +68,7 @@ pub async fn create_ahead(connection: &Connection, report: &mut Report) -> Resul
             Step::Done if created => report.partitions_created.push(day),
             Step::Done => {}
             Step::Locked => {
+                report.blocked += 1;
                 log::warn!(day:%; "could not create a partition because the event log is locked; the next run tries again")
             }
         }

@@ -25,6 +25,8 @@ pub struct Report {
     pub handshakes: u64,
     /// Ended sessions, pairings and invites.
     pub sign_ins: u64,
+    /// Steps that were left for the next run, because another session held a lock. The run is then not complete.
+    pub blocked: u64,
 }
 
 impl Report {
@@ -48,6 +50,7 @@ impl fmt::Display for Report {
             (self.stale_instances, "stale instances and listeners deleted"),
             (self.handshakes, "old handshakes deleted"),
             (self.sign_ins, "ended sessions, pairings and invites deleted"),
+            (self.blocked, "steps blocked by locks of other sessions"),
         ];
         let words: Vec<String> =
             counts.iter().filter(|(n, _)| *n > 0).map(|(n, what)| format!("{n} {what}")).collect();

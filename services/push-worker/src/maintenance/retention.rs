@@ -125,6 +125,7 @@ async fn sources(
 
 async fn remove(connection: &Connection, partition: Partition, report: &mut Report) -> Result<(), Error> {
     if partition.attached && partition::detach(connection, partition).await? == Step::Locked {
+        report.blocked += 1;
         report.partitions_postponed.push(partition.day);
         return Ok(());
     }
@@ -140,6 +141,7 @@ async fn remove(connection: &Connection, partition: Partition, report: &mut Repo
             Ok(())
         }
         Dropped::Locked => {
+            report.blocked += 1;
             report.partitions_postponed.push(partition.day);
             Ok(())
         }
@@ -179,7 +181,10 @@ async fn delete_expired(
     match done.await {
         Ok(()) => {}
         // A claim has locked the cursors. The next run deletes the rest.
-        Err(Error::Database(error)) if failure_kind(&error) == Failure::Contended => return Ok(()),
+        Err(Error::Database(error)) if failure_kind(&error) == Failure::Contended => {
+            report.blocked += 1;
+            return Ok(());
+        }
         Err(error) => return Err(error),
     }
     if before == upper {

@@ -15,6 +15,11 @@ const LOCK: i64 = 0x686f_6f6b_735f_6d74;
 /// How long to wait for a lock on the log. All later requests for the lock queue up behind ours and wait as long.
 const LOCK_TIMEOUT: Duration = Duration::from_millis(200);
 
+/// Maintenance is late after this many intervals without a complete run, so one blocked run is no alarm.
+const LATE_AFTER_INTERVALS: u32 = 3;
+/// With a short interval, this leaves time for a long run, an upgrade or a failover.
+const MIN_LATE_AFTER: Duration = Duration::from_secs(600);
+
 /// The result of a run.
 #[derive(Debug)]
 pub enum RunResult {
@@ -68,6 +73,10 @@ async fn run_locked(connection: &Connection, settings: &Settings) -> Result<Repo
     retention::apply(connection, settings, &retentions, &mut report).await?;
     history::purge(connection, settings, &mut report).await?;
     purge_tables(connection, settings, &mut report).await?;
+    if report.blocked == 0 {
+        let late_after = MIN_LATE_AFTER.max(settings.interval * LATE_AFTER_INTERVALS);
+        connection.run(statements::RECORD_COMPLETE_RUN, &[&late_after.as_secs_f64()]).await?;
+    }
     Ok(report)
 }
 

@@ -15,6 +15,8 @@ pub struct Settings {
     pub audit_retention: Retention,
     /// For the links in system events.
     pub public_url: Option<String>,
+    /// The time between runs.
+    pub interval: Duration,
 }
 
 impl From<&Config> for Settings {
@@ -25,6 +27,7 @@ impl From<&Config> for Settings {
             history: config.push.history,
             audit_retention: config.inspector.audit_retention,
             public_url: config.public_url.clone(),
+            interval: config.push.maintenance_every,
         }
     }
 }

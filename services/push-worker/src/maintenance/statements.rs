@@ -5,6 +5,11 @@ hooks_core::statements! {
     pub KEEP_ORDER = "select hooks_relay.stop_ordered_subscription(id) from unnest($1::text[]) id";
     /// The last retention of every source. Null is forever.
     pub RETENTIONS = "select name, extract(epoch from retention)::float8 as seconds from hooks_relay.sources";
+    /// Records that a run has done all its work. The next one is late after $1 seconds.
+    pub RECORD_COMPLETE_RUN =
+        "insert into hooks_relay.last_maintenance (completed_at, late_at)
+         values (now(), now() + $1::float8 * interval '1 second')
+         on conflict (singleton) do update set completed_at = excluded.completed_at, late_at = excluded.late_at";
     pub ACCESS = include_str!("store/access.sql");
     pub DAYS_AHEAD = include_str!("store/days_ahead.sql");
     /// Creates and attaches the partition of one UTC day; false if it existed. Locks the parent table briefly.

@@ -1,5 +1,5 @@
 //! Runs maintenance in the background of a push-worker: at start, after a reload, and every
-//! `push.maintenance_every`. Or once, instead of the worker.
+//! `push.maintenance_every`. A worker without the role leaves it to the job.
 
 use super::error::Error;
 use super::report::Report;
@@ -8,7 +8,7 @@ use super::settings::Settings;
 use hooks_core::Config;
 use hooks_core::admin::Readiness;
 use hooks_core::db::Target;
-use hooks_core::service::{StartError, Task, TaskResult};
+use hooks_core::service::StartError;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
@@ -18,14 +18,15 @@ use tokio_util::sync::CancellationToken;
 pub const CONDITION: &str = "maintenance";
 
 /// Used after a failure, and until the database is migrated.
-const RETRY_INTERVAL: Duration = Duration::from_secs(30);
+pub(super) const RETRY_INTERVAL: Duration = Duration::from_secs(30);
 
 /// Where, how and how often maintenance runs. A reload replaces it.
 #[derive(Debug)]
 pub struct Schedule {
     target: Target,
+    /// Whether `target` is `HOOKS_MAINTENANCE_DATABASE_URL`, so that its role is meant to own the tables.
+    has_own_url: bool,
     settings: Settings,
-    interval: Duration,
 }
 
 impl Schedule {
@@ -34,14 +35,30 @@ impl Schedule {
     pub fn new(config: &Config) -> Result<Self, StartError> {
         Ok(Self {
             target: target(config)?,
+            has_own_url: config.maintenance_url.is_some(),
             settings: Settings::from(config),
-            interval: config.push.maintenance_every,
         })
+    }
+
+    /// Runs maintenance once, on a new connection.
+    pub(super) async fn run(&self) -> Result<RunResult, Error> {
+        let connection = open(&self.target).await?;
+        run_once(&connection, &self.settings).await
+    }
+
+    /// The pause after a run.
+    pub(super) fn interval(&self) -> Duration {
+        self.settings.interval
+    }
+
+    /// The pause after a failure.
+    pub(super) fn retry_interval(&self) -> Duration {
+        RETRY_INTERVAL.min(self.interval())
     }
 }
 
-/// Runs until shutdown. If the role lacks permissions, `/readyz` mentions it but stays ready, because the push-worker
-/// itself still works.
+/// Runs until shutdown. If the role of the maintenance URL lacks permissions, `/readyz` mentions it but stays ready,
+/// because the push-worker itself still works.
 pub fn spawn(
     mut schedules: watch::Receiver<Arc<Schedule>>,
     readiness: Readiness,
@@ -51,14 +68,21 @@ pub fn spawn(
         let mut first = true;
         loop {
             let schedule = schedules.borrow_and_update().clone();
-            let interval = schedule.interval;
-            let pause = match run(&schedule.target, &schedule.settings).await {
+            let interval = schedule.interval();
+            let pause = match schedule.run().await {
                 Ok(RunResult::Done(report)) => {
                     readiness.note(CONDITION, None);
                     log_report(&report);
                     interval
                 }
                 Ok(RunResult::Busy) => {
+                    readiness.note(CONDITION, None);
+                    interval
+                }
+                Err(Error::NotOwner { .. }) if !schedule.has_own_url => {
+                    if first {
+                        log::info!("this worker leaves maintenance to `hooks-push-worker --maintain`");
+                    }
                     readiness.note(CONDITION, None);
                     interval
                 }
@@ -70,7 +94,7 @@ pub fn spawn(
                     interval
                 }
                 Err(error) => {
-                    let pause = RETRY_INTERVAL.min(interval);
+                    let pause = schedule.retry_interval();
                     log::warn!(
                         "maintenance failed and will be retried in {} seconds: {error}",
                         pause.as_secs()
@@ -98,31 +122,10 @@ pub fn target(config: &Config) -> Result<Target, StartError> {
     Ok(Target::parse(url).map_err(|error| format!("HOOKS_MAINTENANCE_DATABASE_URL: {error}"))?)
 }
 
-/// `--maintain-once`.
-pub const ONCE: Task = Task {
-    flag: "maintain-once",
-    help: "Delete expired data and create the partitions of the next days, then exit",
-    run: |config| Box::pin(maintain_once(config)),
-};
-
-async fn maintain_once(config: Config) -> TaskResult {
-    match run(&target(&config)?, &Settings::from(&config)).await? {
-        RunResult::Done(report) => Ok(report.to_string()),
-        RunResult::Busy => {
-            Err("another push-worker is running maintenance now; try again in a minute".into())
-        }
-    }
-}
-
-fn log_report(report: &Report) {
+pub(super) fn log_report(report: &Report) {
     if report.is_empty() {
         log::debug!("maintenance: nothing to do");
     } else {
         log::info!("maintenance: {report}");
     }
-}
-
-async fn run(target: &Target, settings: &Settings) -> Result<RunResult, Error> {
-    let connection = open(target).await?;
-    run_once(&connection, settings).await
 }

@@ -102,6 +102,10 @@ hooks_core::statements! {
              error_kind = $8
          where id = $1";
     PROTOCOL = "select version from hooks_relay.claim_protocol";
+    LAST_MAINTENANCE =
+        "select coalesce(extract(epoch from max(completed_at)), 0)::bigint as completed_at,
+             coalesce(extract(epoch from max(late_at)), 0)::bigint as late_at
+         from hooks_relay.last_maintenance";
     DEPTH = include_str!("depth.sql");
     /// Stores an event about a subscription on `hooks.system`. Within a minute of the last one, only counts it.
     ANNOUNCE = "select hooks_relay.append_system_event($1, $2, $3, $4, $5, $6) as number";
@@ -145,6 +149,19 @@ pub struct Depth {
 
 pub async fn depth(connection: &Connection) -> Result<Depth, Error> {
     connection.one(DEPTH, &[]).await
+}
+
+/// The last complete run of maintenance, in Unix time. Both are 0 if there was none.
+#[derive(Debug, Clone, Copy, FromRow)]
+pub struct LastMaintenance {
+    pub completed_at: i64,
+    /// When the next run is late.
+    pub late_at: i64,
+}
+
+/// Reads when maintenance last completed, whichever process ran it.
+pub async fn last_maintenance(connection: &Connection) -> Result<LastMaintenance, Error> {
+    connection.one(LAST_MAINTENANCE, &[]).await
 }
 
 /// Reports something about a subscription on `hooks.system`. Returns the sequence of the new event, or None if the

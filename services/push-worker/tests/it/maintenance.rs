@@ -229,12 +229,15 @@ async fn partition_is_dropped_after_its_reader_has_finished() {
     let connection = open(&db).await;
     let report = run(&connection).await;
     assert_eq!(report.partitions_postponed.len(), 1, "{report:?}");
+    let complete_runs = async || db.query("select from last_maintenance", &[]).await.len();
+    assert_eq!(complete_runs().await, 0, "a blocked run is not complete");
     reader.batch_execute("select count(*) from events; commit").await.expect("the reader goes on");
     let pending: i64 =
         db.query_one("select count(*) from pg_inherits where inhdetachpending", &[]).await.get(0);
     assert_eq!(pending, 1, "the detach was interrupted half-way");
     let report = run(&connection).await;
     assert_eq!(report.partitions_dropped.len(), 1, "{report:?}");
+    assert_eq!(complete_runs().await, 1);
 }
 
 #[tokio::test]

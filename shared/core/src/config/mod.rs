@@ -203,6 +203,14 @@ impl ConfigError {
 /// # Errors
 /// If the file cannot be read, and as [`parse`].
 pub fn load(path: &Path, service: Service) -> Result<Config, ConfigError> {
+    load_with(path, service, &|name| std::env::var(name).ok())
+}
+
+/// Like [`load`], with other variables than those of the process.
+///
+/// # Errors
+/// As [`load`].
+pub fn load_with(path: &Path, service: Service, env: Env<'_>) -> Result<Config, ConfigError> {
     let file = path.display().to_string();
     let text = std::fs::read_to_string(path).map_err(|error| {
         let message = format!(
@@ -212,7 +220,7 @@ pub fn load(path: &Path, service: Service) -> Result<Config, ConfigError> {
         ConfigError { file: file.clone(), errors: vec![(None, FieldError::new("", message))] }
     })?;
     let folder = path.parent().map(Path::to_path_buf).unwrap_or_default();
-    parse(&file, &text, &folder, service, &|name| std::env::var(name).ok())
+    parse(&file, &text, &folder, service, env)
 }
 
 /// The limit of [`parse_yaml`], in bytes. A verifier has a few hundred.

@@ -65,7 +65,7 @@ const DATABASE: &[Variable] = &[
         read_by: "push-worker",
         default: "the push-worker's database URL",
         meaning: "The database, with a role that may create and drop partitions. It must bypass a \
-            transaction pooler.",
+            transaction pooler. In production, set it only for the maintenance job (`--maintain`).",
         ..PLAIN
     },
 ];

@@ -71,6 +71,7 @@ pub async fn examine(config: Option<&Config>, args: &Args, report: &mut Report) 
     unknown_sources(&connection, report).await?;
     recovery(&connection, report).await?;
     outboxes(&connection, config, report).await?;
+    maintenance(&connection, report).await?;
     let problems = store_problems(&connection).await.map_err(failed)?;
     problems.iter().try_for_each(|problem| report.add_once(services::cannot_store(*problem)))?;
     if problems.iter().any(|problem| problem.stops_all_writes()) {
@@ -166,6 +167,23 @@ async fn outboxes(connection: &Connection, config: Option<&Config>, report: &mut
         })?;
     }
     Ok(())
+}
+
+/// Reports maintenance that is late or has never run. Nothing else fails because of that, until the disk is full.
+async fn maintenance(connection: &Connection, report: &mut Report) -> Result<()> {
+    let last = connection.row(store::LAST_MAINTENANCE, &[]).await.map_err(failed)?;
+    let problem = match last.map(|row| (rfc3339(row.get("completed_at")), row.get("is_late"))) {
+        Some((at, false)) => {
+            return report.add(Finding::good("maintenance", format!("last completed at {at}")));
+        }
+        Some((at, true)) => format!("is late: it last completed at {at}"),
+        None => "has never completed".to_owned(),
+    };
+    let detail = format!(
+        "{problem}, so expired data is not deleted. Check that the maintenance job \
+         (`hooks-push-worker --maintain`) runs, and read its log"
+    );
+    report.add(Finding::warning("maintenance", detail))
 }
 
 async fn listen(config: Option<&Config>, target: &Target, report: &mut Report) -> Result<()> {

@@ -80,6 +80,7 @@ impl Finding {
             "config" => "Configuration",
             "sources" | "removed source" | "recovery" | "future" => "Sources",
             "outbox" => "Outboxes",
+            "maintenance" => "Maintenance",
             "numbers" => "Numbers",
             "restore" => "Restore",
             "stream" => "Stream",

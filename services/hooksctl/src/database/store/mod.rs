@@ -66,6 +66,8 @@ hooks_core::statements! {
     pub RAISE_HEADS = "select hooks_relay.raise_heads(true) as raised";
     /// The outboxes that ingest knows, and the configured ones $1.
     pub OUTBOXES = "select name, problem from hooks_relay.outbox_problems($1) order by name";
+    /// The last complete run of maintenance. Returns no row if there was none.
+    pub LAST_MAINTENANCE = "select completed_at, late_at < now() as is_late from hooks_relay.last_maintenance";
     /// The sources whose newest event has a time that is still to come.
     pub FUTURE_HEADS =
         "select source, last_received_at from hooks_relay.source_heads

@@ -490,8 +490,9 @@ sections:
         type: duration
         default: 1h
         about: >-
-          The time between a worker's [maintenance runs](../guides/retention.md#when-events-are-deleted), from `1s` to
+          The time between [maintenance runs](../guides/retention.md#when-events-are-deleted), from `1s` to
           `1d`. Events can outlive their retention by this long. Each run queries every source, so keep it at `1m` or more.
+          Maintenance is late after three times this long without a complete run, and at least `10m`.
       proxy:
         type: string
         read_by: [push-worker, inspector]

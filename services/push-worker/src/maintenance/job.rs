@@ -1,0 +1,78 @@
+//! Runs maintenance instead of the worker. Such a process opens no port, sends no request and needs no encryption key.
+
+use super::run::RunResult;
+use super::task::{RETRY_INTERVAL, Schedule, log_report};
+use hooks_core::config::{self, Service};
+use hooks_core::service::{StartError, Task, TaskResult, cancel_on_signals};
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+use tokio::signal::unix::{SignalKind, signal};
+
+/// `--maintain` and `--maintain-once`.
+pub const JOBS: &[Task] = &[
+    Task {
+        flag: "maintain",
+        help: "Only run maintenance, every push.maintenance_every, and deliver nothing",
+        run: |file| Box::pin(maintain(file)),
+    },
+    Task {
+        flag: "maintain-once",
+        help: "Delete expired data and create the partitions of the next days, then exit",
+        run: |file| Box::pin(maintain_once(file)),
+    },
+];
+
+/// Runs until SIGTERM or SIGINT, which may interrupt a run: the next one finishes its work. SIGHUP starts a run.
+async fn maintain(file: PathBuf) -> TaskResult {
+    let (stopping, mut hangups) = (cancel_on_signals()?, signal(SignalKind::hangup())?);
+    let interval = read_schedule(&file)?.interval();
+    log::info!(every_seconds = interval.as_secs(); "running maintenance");
+    let rounds = async {
+        loop {
+            let pause = round(&file).await;
+            let _ = tokio::time::timeout(pause, hangups.recv()).await;
+        }
+    };
+    stopping.run_until_cancelled(rounds).await;
+    Ok(None)
+}
+
+/// Returns the pause before the next round. Every round reads the file again, so that a forgotten reload cannot delete
+/// events whose retention has been extended.
+async fn round(file: &Path) -> Duration {
+    let schedule = match read_schedule(file) {
+        Ok(schedule) => schedule,
+        Err(error) => {
+            log::error!("maintenance deletes nothing until the configuration is valid: {error}");
+            return RETRY_INTERVAL;
+        }
+    };
+    match schedule.run().await {
+        Ok(RunResult::Done(report)) => {
+            log_report(&report);
+            return schedule.interval();
+        }
+        Ok(RunResult::Busy) => {
+            log::warn!("another session holds the lock of maintenance; the run will be retried")
+        }
+        Err(error) => log::warn!("maintenance failed and will be retried: {error}"),
+    }
+    schedule.retry_interval()
+}
+
+async fn maintain_once(file: PathBuf) -> TaskResult {
+    match read_schedule(&file)?.run().await? {
+        RunResult::Done(report) => Ok(Some(report.to_string())),
+        RunResult::Busy => Err("another process is running maintenance now; try again in a minute".into()),
+    }
+}
+
+/// Reads the worker's configuration. The maintenance URL stands in for the worker's own, so that the job needs only one.
+fn read_schedule(file: &Path) -> Result<Schedule, StartError> {
+    let env = |name: &str| {
+        let is_database = Service::PushWorker.database_variable() == Some(name);
+        let own = std::env::var("HOOKS_MAINTENANCE_DATABASE_URL").ok();
+        own.filter(|url| is_database && !url.is_empty()).or_else(|| std::env::var(name).ok())
+    };
+    Schedule::new(&config::load_with(file, Service::PushWorker, &env).map_err(|error| error.to_string())?)
+}
