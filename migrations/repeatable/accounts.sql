@@ -10,9 +10,11 @@ select t.id, t.secret_hash, t.kind, t.last_used_at, r.is_admin,
         when t.kind = 'pat' and u.id is not null and 'account' = any(t.scopes)
             then case when u.role = 'member' then u.scopes end
         else array(select s from unnest(t.scopes) s
-            where s not in ('admin', 'account') and (r.is_trusted or s = any(u.scopes)))
+            where s not in ('admin', 'account', 'credentials') and (r.is_trusted or s = any(u.scopes)))
     end as reads,
-    case when t.kind = 'publish' and r.is_trusted then t.scopes else '{}' end as publishes
+    case when t.kind = 'publish' and r.is_trusted then t.scopes else '{}' end as publishes,
+    -- Whether subscribe leaves reusable credentials unmasked (ADR 29).
+    r.is_trusted and t.scopes && '{admin,credentials}' as reads_credentials
 from hooks_relay.tokens t
 left join hooks_relay.users u on u.id = t.owner_id
 cross join lateral (select u.role is distinct from 'member' as is_trusted) owner_rights

@@ -171,6 +171,7 @@ pub(crate) mod tests {
             body_bytes: body.len() as i64,
             scheme_headers: Vec::new(),
             credential_headers: Vec::new(),
+            unmasked_headers: None,
         }
     }
 

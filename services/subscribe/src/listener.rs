@@ -402,8 +402,10 @@ impl Listener {
 
     fn send(&self, entry: &Entry) -> Bytes {
         self.feed.metrics.messages.inc();
-        self.feed.metrics.message_bytes.inc_by(entry.message.len() as u64);
-        entry.message.clone()
+        let unmasked = entry.with_credentials.as_ref().filter(|_| self.registration.stream.has_credentials);
+        let message = unmasked.unwrap_or(&entry.message);
+        self.feed.metrics.message_bytes.inc_by(message.len() as u64);
+        message.clone()
     }
 
     /// When to send the next keepalive or notice, whatever happens.

@@ -2,7 +2,7 @@
 
 use crate::metrics::SubscribeMetrics;
 use crate::socket::StreamSocket;
-use crate::store::ListenerRow;
+use crate::store::{ListenerRow, Token};
 use parking_lot::{Mutex, MutexGuard};
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -37,6 +37,8 @@ impl Cut {
 pub struct OpenStream {
     pub id: Uuid,
     pub token_id: Uuid,
+    /// Its messages have reusable credentials unmasked.
+    pub has_credentials: bool,
     pub source: Arc<str>,
     pub since: OffsetDateTime,
     cursor: AtomicI64,
@@ -46,16 +48,22 @@ pub struct OpenStream {
 }
 
 impl OpenStream {
-    pub fn new(token_id: Uuid, source: Arc<str>, cursor: i64, socket: Arc<StreamSocket>) -> Self {
+    pub fn new(token: &Token, source: Arc<str>, cursor: i64, socket: Arc<StreamSocket>) -> Self {
         Self {
             id: Uuid::new_v4(),
-            token_id,
+            token_id: token.id,
+            has_credentials: token.reads_credentials,
             source,
             since: OffsetDateTime::now_utc(),
             cursor: AtomicI64::new(cursor),
             polls: AtomicU64::new(0),
             socket,
         }
+    }
+
+    /// Whether the token may still read what the stream sends.
+    pub fn is_allowed_for(&self, token: &Token) -> bool {
+        token.may_read(&self.source) && (token.reads_credentials || !self.has_credentials)
     }
 
     pub fn set_cursor(&self, cursor: i64) {

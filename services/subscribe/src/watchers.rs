@@ -64,7 +64,7 @@ async fn check_tokens(registry: &Registry, database: &Database) -> Result<(), St
     // A stream that has started meanwhile was checked at its start.
     registry.cut_where(Cut::Token, |stream| {
         used.binary_search(&stream.token_id).is_ok()
-            && !valid.get(&stream.token_id).is_some_and(|token| token.may_read(&stream.source))
+            && !valid.get(&stream.token_id).is_some_and(|token| stream.is_allowed_for(token))
     });
     Ok(())
 }

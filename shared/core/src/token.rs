@@ -11,6 +11,17 @@ use std::time::Duration;
 /// The scope for everything that only administrators may do.
 pub const ADMIN_SCOPE: &str = "admin";
 
+/// With this scope, a token acts as its owner: it sees the same sources and can change the account.
+pub const ACCOUNT_SCOPE: &str = "account";
+
+/// With this scope, subscribe does not mask reusable credentials in headers (ADR 29). `admin` includes it.
+pub const CREDENTIALS_SCOPE: &str = "credentials";
+
+/// Whether a scope is not the name of a source.
+pub fn is_special(scope: &str) -> bool {
+    [ADMIN_SCOPE, ACCOUNT_SCOPE, CREDENTIALS_SCOPE].contains(&scope)
+}
+
 /// The longest validity of a token that expires.
 pub const MAX_LIFETIME: Duration = Duration::from_secs(365 * 86_400);
 

@@ -237,6 +237,8 @@ pub struct Summary {
     pub what: String,
     /// Whether the body is protected, by this alternative or by another check that must also succeed.
     pub body_protected: bool,
+    /// Whether a signature is valid for every body. It then identifies no event.
+    pub is_reusable: bool,
     /// As `body_protected`, for the timestamp.
     pub time_protected: bool,
     /// As `body_protected`, for a limit on the age.

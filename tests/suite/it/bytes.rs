@@ -37,6 +37,7 @@ fn assert_same(nasty: &Nasty, data: &Value, body: &[u8]) {
 async fn nasty_requests_are_unchanged_in_the_stream_and_the_fetch_routes() {
     let db = TestDb::create().await;
     make_token(&db).await;
+    db.execute("update tokens set scopes = scopes || '{credentials}'", &[]).await;
     let config = ConfigFile::write(SOURCES);
     let ingest = start("ingest", &config, &db.url_for("ingest")).await;
     let subscribe = start("subscribe", &config, &db.url_for("subscribe")).await;

@@ -31,6 +31,7 @@ mod rejections;
 mod relay;
 mod reload;
 mod restore;
+mod reusable;
 mod rights;
 mod same_request;
 mod small;

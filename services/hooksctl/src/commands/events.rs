@@ -73,7 +73,7 @@ pub struct ListArgs {
 
 /// Show the headers and the body of an event
 ///
-/// Credentials in headers are masked; `--json` prints them.
+/// Credentials in headers are masked; `--json` prints them if the token has the scope `credentials`.
 ///
 /// Talks to: the subscribe service.
 #[derive(Debug, clap::Args)]

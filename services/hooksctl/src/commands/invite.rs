@@ -2,7 +2,9 @@
 
 use crate::args::Global;
 use crate::args::lifetime;
-use crate::output::fields::{List, json_line, names, time, warn_of_unknown_sources};
+use crate::output::fields::{
+    List, json_line, names, time, warn_of_credential_in_body, warn_of_unknown_sources,
+};
 use crate::output::{Column, line, note, printable, rfc3339};
 use anyhow::Result;
 use hooks_api::Role;
@@ -68,6 +70,7 @@ async fn create(global: &Global, args: CreateArgs) -> Result<()> {
     let ttl_seconds = Some(args.expires_in.as_secs().try_into()?);
     let request = NewInvite { role: args.role, sources: Some(args.scopes), ttl_seconds };
     let invite = global.inspector()?.create_invite(&request).await?;
+    warn_of_credential_in_body(&invite.credential_in_body);
     if global.json {
         return json_line(&invite);
     }

@@ -4,7 +4,7 @@ use crate::args::Global;
 use crate::client::Inspector;
 use crate::error::CommandError;
 use crate::output::confirm::confirm;
-use crate::output::fields::{List, field, json_line, names, time};
+use crate::output::fields::{List, field, json_line, names, time, warn_of_credential_in_body};
 use crate::output::words::visible_sources;
 use crate::output::{Colour, Column, Paint, line, note, printable, rfc3339};
 use anyhow::{Context, Result};
@@ -170,6 +170,7 @@ async fn update(global: &Global, inspector: &Inspector, args: UpdateArgs) -> Res
     } else {
         print(global, &changed.user)?
     }
+    warn_of_credential_in_body(&changed.credential_in_body);
     list_unowned(&changed.unowned_tokens);
     Ok(())
 }

@@ -11,7 +11,7 @@ use hooks_core::ExposeSecret as _;
 use hooks_core::Secret;
 use hooks_core::config::SYSTEM_SOURCE;
 use hooks_core::db::{Connection, ConnectionOptions, Target};
-use hooks_core::token::{self, ADMIN_SCOPE};
+use hooks_core::token::{self, ADMIN_SCOPE, CREDENTIALS_SCOPE};
 use uuid::Uuid;
 
 /// Migrates the schema. `passwords` belong to the database that `dev` runs itself. In any other database, only
@@ -37,7 +37,7 @@ pub async fn migrate(url: &Secret, passwords: Option<&Passwords>, console: Conso
 pub async fn store_tokens(url: &Secret, tokens: &Tokens, sources: &[String]) -> Result<()> {
     let connection = open(url).await?;
     let mut listens: Vec<String> = sources.to_vec();
-    listens.push(SYSTEM_SOURCE.to_owned());
+    listens.extend([SYSTEM_SOURCE, CREDENTIALS_SCOPE].map(str::to_owned));
     store_token(&connection, "dev listener", TokenKind::Listener, &listens, &tokens.listener).await?;
     store_token(&connection, "dev publish", TokenKind::Publish, sources, &tokens.publish).await?;
     store_token(&connection, "dev admin", TokenKind::Pat, &[ADMIN_SCOPE.to_owned()], &tokens.admin).await?;

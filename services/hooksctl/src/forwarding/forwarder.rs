@@ -8,7 +8,7 @@ use crate::error::CommandError;
 use crate::output::printable;
 use anyhow::Result;
 use bytes::Bytes;
-use hooks_http1::Request;
+use hooks_http1::{Request, forwarded_headers};
 use hooks_outgoing::script::{Outcome, Runner};
 use hooks_outgoing::{Draft, FinishError, Label, Plan, Script};
 use std::time::{Duration, Instant};
@@ -26,6 +26,8 @@ pub struct Attempt {
     pub took: Duration,
     /// What the script has passed to `console.log`.
     pub logs: Vec<String>,
+    /// See [`masked_headers`].
+    pub masked: Vec<String>,
 }
 
 impl Attempt {
@@ -42,13 +44,23 @@ fn unsendable(reason: &str) -> AttemptResult {
     AttemptResult::Unsendable(format!("not sent: {}", printable(reason)))
 }
 
+/// The names of the headers that the request lacks, because subscribe has masked them and no option supplies them.
+pub fn masked_headers(message: &Message, request: &Request) -> Vec<String> {
+    let masked = forwarded_headers(&message.headers).filter(|header| message.is_masked(header));
+    let mut names: Vec<String> = masked.map(|(name, _)| String::from_utf8_lossy(name).into_owned()).collect();
+    names.retain(|name| !request.has(name));
+    names.sort();
+    names.dedup();
+    names
+}
+
 /// The plan without any option: the target gets the provider's request as it arrived.
 pub fn unchanged(target: &Target) -> Plan {
     Plan {
         url: target.url().clone(),
         preserve_method: true,
         preserve_path: false,
-        // The developer can see the provider's whole request anyway, and their handler checks the credentials.
+        // The developer's handler checks the credentials. Subscribe decides whether the developer gets them.
         forward_credentials: true,
         keep_proxy_headers: false,
         headers: Vec::new(),
@@ -110,7 +122,9 @@ impl Forwarder {
         let mut logs = Vec::new();
         let request = match self.request(message, body, replay, &mut logs).await? {
             Ok(request) => request,
-            Err(outcome) => return Ok(Attempt { number, outcome, took: Duration::ZERO, logs }),
+            Err(outcome) => {
+                return Ok(Attempt { number, outcome, took: Duration::ZERO, logs, masked: Vec::new() });
+            }
         };
         let started = Instant::now();
         let outcome = match self.send(&request).await {
@@ -121,7 +135,13 @@ impl Forwarder {
             }
             Err(error) => AttemptResult::NoResponse(error),
         };
-        Ok(Attempt { number, outcome, took: started.elapsed(), logs })
+        Ok(Attempt {
+            number,
+            outcome,
+            took: started.elapsed(),
+            logs,
+            masked: masked_headers(message, &request),
+        })
     }
 
     /// The request for an attempt, or the reason why nothing is sent. Adds the script's output to `logs`.
@@ -133,7 +153,7 @@ impl Forwarder {
         logs: &mut Vec<String>,
     ) -> Result<Result<Request, AttemptResult>> {
         let event = message.outgoing(body);
-        let draft = match self.draft(&event, logs).await {
+        let draft = match self.draft(message, &event, logs).await {
             Ok(draft) => draft,
             Err(outcome) => return Ok(Err(outcome)),
         };
@@ -148,10 +168,12 @@ impl Forwarder {
 
     async fn draft(
         &self,
+        message: &Message,
         event: &hooks_outgoing::Event<'_>,
         logs: &mut Vec<String>,
     ) -> Result<Draft, AttemptResult> {
-        let draft = Draft::new(event, &self.plan).map_err(|error| unsendable(&error.to_string()))?;
+        let mut draft = Draft::new(event, &self.plan).map_err(|error| unsendable(&error.to_string()))?;
+        draft.request.headers.retain(|header| !message.is_masked(header));
         let Some(CheckedScript { runner, text }) = &self.script else { return Ok(draft) };
         let script = Script { runner, key: event.source, text, wait: TURN_WAIT };
         let run = draft.transform(event, &self.plan, script).await;

@@ -5,7 +5,7 @@ mod report;
 mod result;
 mod rule;
 
-pub use forwarder::{Attempt, CheckedScript, Forwarder, unchanged};
+pub use forwarder::{Attempt, CheckedScript, Forwarder, masked_headers, unchanged};
 pub use report::Report;
 pub use result::AttemptResult;
 pub use rule::{Next, Rule};

@@ -5,7 +5,7 @@ use super::{Attempt, AttemptResult};
 use crate::client::receiver::TargetError;
 use crate::client::stream::Message;
 use crate::output::{
-    Colour, Column, Columns, Mark, Paint, Screen, duration, hanging, is_unicode, printable, rfc3339,
+    Colour, Column, Columns, Mark, Paint, Screen, duration, hanging, is_unicode, printable, quoted, rfc3339,
     stdout_is_terminal, stdout_width, time_of_day,
 };
 use crate::ranges::Ranges;
@@ -13,6 +13,7 @@ use anyhow::Result;
 use console::measure_text_width;
 use serde::Serialize;
 use std::cell::{Cell, RefCell};
+use std::collections::HashSet;
 use time::OffsetDateTime;
 
 #[derive(Debug)]
@@ -21,6 +22,8 @@ pub struct Report {
     /// The parts of a `replay` command before and after the events' numbers.
     command: (String, String),
     lines: Lines,
+    /// The masked headers that were reported, in lower case.
+    masked: RefCell<HashSet<String>>,
 }
 
 impl Report {
@@ -31,7 +34,12 @@ impl Report {
             is_unicode(),
             stdout_is_terminal().then(stdout_width),
         );
-        Self { screen, command: (format!("hooksctl replay {source}/"), options), lines }
+        Self {
+            screen,
+            command: (format!("hooksctl replay {source}/"), options),
+            lines,
+            masked: RefCell::default(),
+        }
     }
 
     /// True if the user sees the line of each attempt.
@@ -50,6 +58,7 @@ impl Report {
 
     /// Prints one attempt. Further retries only change the status line; JSON has them all.
     pub fn attempt(&self, message: &Message, attempt: &Attempt, next: Next) -> Result<()> {
+        attempt.masked.iter().for_each(|name| self.masked_header(name));
         if self.screen.json {
             return self.screen.line(&serde_json::to_string(&AttemptJson::new(message, attempt, next))?);
         }
@@ -72,6 +81,22 @@ impl Report {
             self.screen.note(&lines.below(advice));
         }
         Ok(())
+    }
+
+    /// Says once that requests lack a header, and how to supply it.
+    fn masked_header(&self, name: &str) {
+        if !self.masked.borrow_mut().insert(name.to_ascii_lowercase()) {
+            return;
+        }
+        let name = printable(name);
+        let text = format!(
+            "{name} is masked and not sent, because the token lacks the scope `credentials`. If your handler checks \
+             it, put a local value into a variable and add:"
+        );
+        self.say(Mark::Warning, &text);
+        let variable = name.to_ascii_uppercase().replace(|c: char| !c.is_ascii_alphanumeric(), "_");
+        let option = format!("--header {}", quoted(&format!("{name}: env:{variable}")));
+        self.screen.note(&self.lines.indented(&option));
     }
 
     /// Prints the command that sends these events again.
@@ -232,7 +257,13 @@ mod tests {
     fn lines_on_a_terminal_are_aligned() {
         let lines = Lines::new((Paint::never(), Paint::never()), true, Some(100));
         let line = |message: &Message, outcome, next| {
-            let attempt = Attempt { number: 1, outcome, took: Duration::from_millis(3), logs: Vec::new() };
+            let attempt = Attempt {
+                number: 1,
+                outcome,
+                took: Duration::from_millis(3),
+                logs: Vec::new(),
+                masked: Vec::new(),
+            };
             let row = lines.attempt(OffsetDateTime::UNIX_EPOCH, message, &attempt, next);
             row.split_once("  ").expect("a time").1.to_owned()
         };
@@ -260,6 +291,7 @@ mod tests {
             outcome: AttemptResult::Delivered(200),
             took: Duration::from_millis(3),
             logs: Vec::new(),
+            masked: Vec::new(),
         };
         let row = lines.attempt(OffsetDateTime::UNIX_EPOCH, &message(3, "order.paid"), &attempt, Next::Done);
         assert_eq!(row, "1970-01-01T00:00:00Z  demo/3  order.paid      ok 200     3 ms");
@@ -269,7 +301,8 @@ mod tests {
     fn waiting_is_said_briefly_in_a_narrow_terminal() {
         let lines = Lines::new((Paint::never(), Paint::never()), true, Some(80));
         let outcome = AttemptResult::NoResponse(TargetError::NotListening("port 3000".to_owned()));
-        let attempt = Attempt { number: 1, outcome, took: Duration::ZERO, logs: Vec::new() };
+        let attempt =
+            Attempt { number: 1, outcome, took: Duration::ZERO, logs: Vec::new(), masked: Vec::new() };
         let row =
             lines.attempt(OffsetDateTime::UNIX_EPOCH, &message(1, "demo.greeting"), &attempt, Next::Wait);
         assert!(

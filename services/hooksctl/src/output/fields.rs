@@ -37,6 +37,13 @@ pub fn warn_of_unknown_sources(sources: &[String]) {
     }
 }
 
+/// Warns that readers of these sources get their credentials.
+pub fn warn_of_credential_in_body(sources: &[String]) {
+    if let Some(warning) = hooks_api::accounts::credential_in_body_warning(sources) {
+        note(&format!("warning: {}", printable(&warning)));
+    }
+}
+
 /// Prints one `name value` line.
 pub fn field(name: &str, value: &str) -> Result<()> {
     labelled(&Paint::stdout().paint(Colour::Faint, &format!("{name:<14} ")), value)

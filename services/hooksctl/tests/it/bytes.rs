@@ -10,6 +10,7 @@ use crate::support::{Relay, SECRET, TIMEOUT};
 #[tokio::test]
 async fn forward_and_replay_change_no_byte() {
     let (relay, receiver) = (Relay::start().await, Receiver::start().await);
+    relay.db.execute("update tokens set scopes = scopes || '{credentials}'", &[]).await;
     let all = Nasty::all("/ingest/demo", |id, body| sign::standard_webhooks(SECRET, id, sign::now(), body));
     assert!(all.len() >= 40, "{}", all.len());
     for nasty in &all {

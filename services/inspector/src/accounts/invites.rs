@@ -2,7 +2,7 @@
 
 use super::store;
 use super::store::invites::{InviteRecord, Revoked};
-use super::tokens::unknown_sources;
+use super::tokens::{check_user_sources, credential_in_body_for, unknown_sources};
 use crate::http::RequestContext;
 use crate::http::error::Error;
 use hooks_api::accounts::{CreatedInvite, NewInvite, clean_scopes};
@@ -26,6 +26,7 @@ pub async fn create(context: &RequestContext, input: NewInvite) -> Result<Create
             "sources: `admin` is not a source; to invite an administrator, set the role to `admin`",
         ));
     }
+    check_user_sources(&sources)?;
     if ttl_seconds.is_some_and(|seconds| seconds < 1) {
         return Err(Error::invalid("ttl_seconds: must be at least 1; omit it for the default of 7 days"));
     }
@@ -58,7 +59,18 @@ pub async fn create(context: &RequestContext, input: NewInvite) -> Result<Create
     let code = code.expose_secret().to_owned();
     let url = format!("{}/signup?code={code}", context.incoming.base_url(&context.state));
     let unknown_sources = unknown_sources(context, &sources);
-    Ok(CreatedInvite { id, code, url, role, sources, created_at, expires_at, unknown_sources })
+    let credential_in_body = credential_in_body_for(context, role, &sources);
+    Ok(CreatedInvite {
+        id,
+        code,
+        url,
+        role,
+        sources,
+        created_at,
+        expires_at,
+        unknown_sources,
+        credential_in_body,
+    })
 }
 
 /// Revokes an invite by its id or code.

@@ -3,15 +3,14 @@
 use super::store;
 use super::store::tokens::TokenRecord;
 use crate::http::RequestContext;
-use crate::http::caller::{ACCOUNT_SCOPE, is_special};
 use crate::http::error::Error;
-use hooks_api::TokenKind;
 use hooks_api::accounts::{CreatedToken, NewToken, User};
+use hooks_api::{Role, TokenKind};
 use hooks_core::ExposeSecret as _;
 use hooks_core::audit::{Entry, record};
 use hooks_core::db::Connection;
 use hooks_core::db::{notify_once, transaction};
-use hooks_core::token::{self, ADMIN_SCOPE};
+use hooks_core::token::{self, ACCOUNT_SCOPE, ADMIN_SCOPE, CREDENTIALS_SCOPE, is_special};
 use serde_json::json;
 use uuid::Uuid;
 
@@ -21,7 +20,9 @@ const MAX_LIFETIME_SECONDS: i64 = token::MAX_LIFETIME.as_secs() as i64;
 
 /// Whether a user has this scope and may grant it.
 pub fn may_grant_scope(user: &User, scope: &str) -> bool {
-    user.is_admin() || scope == ACCOUNT_SCOPE || user.sources.iter().any(|known| known == scope)
+    user.is_admin()
+        || scope == ACCOUNT_SCOPE
+        || !is_special(scope) && user.sources.iter().any(|known| known == scope)
 }
 
 /// Creates a token without an owner. Only administrators may do this.
@@ -31,13 +32,14 @@ pub async fn create_system(context: &RequestContext, input: NewToken) -> Result<
 }
 
 /// Creates a token owned by the caller, with scopes that the caller has. A token without the scope `admin` cannot
-/// create one that has it.
+/// create one that has `admin` or `credentials`.
 pub async fn create_own(context: &RequestContext, input: NewToken) -> Result<CreatedToken, Error> {
     let Some(user) = &context.caller.user else { return Err(Error::Unauthorized) };
     let mut input = input.validated()?;
     let kind = input.kind.unwrap_or(TokenKind::Pat);
     let lacks_admin = context.caller.token.as_ref().is_some_and(|token| !token.has_scope(ADMIN_SCOPE));
-    let exceeds = |scope: &String| !may_grant_scope(user, scope) || scope == ADMIN_SCOPE && lacks_admin;
+    let needs_admin = |scope: &str| [ADMIN_SCOPE, CREDENTIALS_SCOPE].contains(&scope);
+    let exceeds = |scope: &String| !may_grant_scope(user, scope) || needs_admin(scope) && lacks_admin;
     // Seeing a source's events does not include publishing to it.
     if kind == TokenKind::Publish && (!user.is_admin() || lacks_admin) {
         return Err(Error::Forbidden("only administrators can create publish tokens"));
@@ -82,7 +84,13 @@ async fn create(
     })
     .await?;
     let unknown_sources = unknown_sources(context, &row.scopes);
-    Ok(CreatedToken { token: row, plaintext: text.expose_secret().to_owned(), unknown_sources })
+    let credential_in_body = credential_in_body(context, row.sources_to_warn_of());
+    Ok(CreatedToken {
+        token: row,
+        plaintext: text.expose_secret().to_owned(),
+        unknown_sources,
+        credential_in_body,
+    })
 }
 
 /// Revokes a token and ends its open streams. With `owner`, only a token of that user. False if there was nothing to
@@ -107,6 +115,30 @@ pub async fn revoke(context: &RequestContext, id: Uuid, owner: Option<Uuid>) -> 
 /// Notifies the subscribe service that tokens may have lost rights. Call it after the commit.
 pub async fn hint(db: &Connection) {
     notify_once(db, HINT).await;
+}
+
+/// Rejects the scope `credentials` among the sources of a user, where it would have no effect.
+pub fn check_user_sources(sources: &[String]) -> Result<(), Error> {
+    match sources.iter().any(|source| source == CREDENTIALS_SCOPE) {
+        true => Err(Error::invalid(
+            "sources: `credentials` is not a source; to grant it, create a token with that scope as an administrator",
+        )),
+        false => Ok(()),
+    }
+}
+
+/// Those of a member's sources that have their credential in the body. None for an administrator.
+pub fn credential_in_body_for(context: &RequestContext, role: Role, sources: &[String]) -> Vec<String> {
+    credential_in_body(context, if role == Role::Member { sources } else { &[] })
+}
+
+/// Those of the sources that have their credential in the body, so that every reader can send events to them.
+fn credential_in_body(context: &RequestContext, sources: &[String]) -> Vec<String> {
+    let schemes = &context.state.schemes;
+    let has_it = |source: &&String| {
+        context.state.knows_source(source) && schemes.locations(source).has_credential_in_body()
+    };
+    sources.iter().filter(has_it).cloned().collect()
 }
 
 /// Scopes that name unconfigured sources. They are allowed, because a source may be added later, but they cause a

@@ -1,6 +1,6 @@
 //! Changes users and their passwords.
 
-use super::tokens::hint;
+use super::tokens::{check_user_sources, credential_in_body_for, hint};
 use super::{password, store};
 use crate::http::RequestContext;
 use crate::http::error::Error;
@@ -31,6 +31,7 @@ pub async fn update(
     }
     let sources =
         change.sources.as_deref().map(clean_scopes).transpose().map_err(|error| error.within("sources"))?;
+    check_user_sources(sources.as_deref().unwrap_or_default())?;
     let change = UpdateUserRequest { name, sources, role: change.role };
     let db = context.connection().await?;
     let changed = transaction(&db, async {
@@ -42,11 +43,16 @@ pub async fn update(
         let entry = Entry::new("user.update", format!("user:{id}"))
             .details(json!({"name": change.name, "role": change.role, "scopes": change.sources}));
         record(&db, &context.actor(), entry).await?;
+        let credential_in_body = credential_in_body_for(context, user.role, &user.sources);
         if user.is_admin() || change.role.is_none() {
-            return Ok(UpdatedUser { user, unowned_tokens: Vec::new() });
+            return Ok(UpdatedUser { user, unowned_tokens: Vec::new(), credential_in_body });
         }
         store::invites::end_by_creator(&db, id).await?;
-        Ok(UpdatedUser { user, unowned_tokens: store::tokens::created_by(&db, id).await? })
+        Ok(UpdatedUser {
+            user,
+            unowned_tokens: store::tokens::created_by(&db, id).await?,
+            credential_in_body,
+        })
     })
     .await?;
     hint(&db).await;

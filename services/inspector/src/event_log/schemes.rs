@@ -4,7 +4,7 @@
 use hooks_core::Config;
 use hooks_core::Secret;
 use hooks_core::config::Source;
-use hooks_core::event::Header;
+use hooks_core::event::{Event, Header};
 use hooks_core::sources::Snapshot;
 use hooks_verify::{Locations, NotRenewable, Settings, Verifier, preset};
 use parking_lot::RwLock;
@@ -148,6 +148,12 @@ impl Schemes {
         let masked = self.with_locations(source, |locations| locations.masked_headers(target, headers));
         let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
         masked.iter().map(|(name, value)| (text(name), text(value))).collect()
+    }
+
+    /// Masks the source's credential in the body of an event that a page shows. Returns whether there was one.
+    pub fn mask_body(&self, event: &mut Event) -> bool {
+        let masked = self.locations(&event.source).masked_body(&event.headers, &event.body);
+        masked.map(|body| event.body = body.into()).is_some()
     }
 
     /// Path and query with credentials masked.

@@ -3,13 +3,10 @@
 use crate::accounts::store::tokens::Rights;
 use hooks_api::accounts::{Token, User};
 use hooks_core::audit::Actor;
-use hooks_core::token::ADMIN_SCOPE;
+use hooks_core::token::{ACCOUNT_SCOPE, is_special};
 use std::net::IpAddr;
 use time::OffsetDateTime;
 use uuid::Uuid;
-
-/// With this scope, a token acts as its owner: it sees the same sources and can change the account.
-pub const ACCOUNT_SCOPE: &str = "account";
 
 /// A signed-in browser.
 #[derive(Debug, Clone)]
@@ -69,7 +66,8 @@ impl Caller {
     /// Whether the caller may read anything. Listener tokens read from the subscribe service, not here.
     pub fn may_read(&self) -> bool {
         let Some(token) = &self.token else { return self.user.is_some() };
-        self.is_admin() || token.is_pat() && token.scopes.iter().any(|scope| scope != ADMIN_SCOPE)
+        self.is_admin()
+            || token.is_pat() && token.scopes.iter().any(|scope| scope == ACCOUNT_SCOPE || !is_special(scope))
     }
 
     /// The sources that the caller may see. A token never sees more than its owner.
@@ -115,11 +113,6 @@ impl Caller {
             (None, None) => "anonymous".to_owned(),
         }
     }
-}
-
-/// Whether a scope is not the name of a source.
-pub fn is_special(scope: &str) -> bool {
-    scope == ADMIN_SCOPE || scope == ACCOUNT_SCOPE
 }
 
 /// Where a request came from, for the audit log.

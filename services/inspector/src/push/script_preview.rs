@@ -92,6 +92,7 @@ async fn run(
         signing: None,
         secrets: Vec::new(),
     };
+    let body = locations.masked_body(&event.headers, &event.body).map_or(event.body.clone(), Into::into);
     let event = hooks_outgoing::Event {
         source: &event.source,
         sequence: event.sequence,
@@ -101,7 +102,7 @@ async fn run(
         method: &event.method,
         target: &event.target,
         headers: &event.headers,
-        body: &event.body,
+        body: &body,
         locations: &locations,
     };
     let draft = match Draft::new(&event, &plan) {

@@ -8,6 +8,7 @@ use hooks_core::Secret;
 use hooks_core::event::Event;
 use hooks_outgoing::{Draft, Label, Plan, Signing};
 use hooks_verify::Locations;
+use hooks_verify::mask::Secrets;
 use time::OffsetDateTime;
 use url::Url;
 
@@ -81,6 +82,14 @@ impl Shape {
     pub fn draft(&self, event: &Event) -> Result<Draft, FieldError> {
         Draft::new(&self.event(event), &self.plan)
             .map_err(|error| format!("preserve_path cannot be applied: {error}").into())
+    }
+
+    /// The credentials of the event's sender that a request has. Members see responses, which may repeat them.
+    pub fn forwarded_secrets(&self, Outgoing { request, .. }: &Outgoing) -> Secrets {
+        match self.plan.forward_credentials || self.plan.keep_proxy_headers {
+            true => self.locations.secrets_in(&request.target, &request.headers),
+            false => Secrets::default(),
+        }
     }
 
     /// Adds credentials and signatures. Errors contain the name of the invalid part, but not its value.

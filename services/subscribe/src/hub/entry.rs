@@ -17,8 +17,10 @@ pub struct Entry {
     pub received_at: OffsetDateTime,
     pub provider_timestamp: Option<OffsetDateTime>,
     pub delivery_id: Box<str>,
-    /// Empty if the event was erased, or read as stale.
+    /// Empty if the event was erased, or read as stale. Credentials are masked, and all filters see this message.
     pub message: Bytes,
+    /// The message for tokens with the scope `credentials`. None if it is the same.
+    pub with_credentials: Option<Bytes>,
     /// Listeners move their cursor past it and send nothing.
     pub is_erased: bool,
     /// Filters must not check the event on a thread that serves clients.
@@ -32,12 +34,14 @@ const OVERHEAD: usize = size_of::<Entry>() + 64;
 impl Entry {
     pub fn from_row(row: &PageRow) -> Arc<Self> {
         let is_sent = !row.stale && !row.is_erased;
-        let message = if is_sent { frame::message(&row.stored, Sending::InOrder) } else { Bytes::new() };
-        Arc::new(Self { is_erased: row.is_erased, ..Self::new(&row.stored, message) })
+        Arc::new(Self {
+            is_erased: row.is_erased,
+            ..Self::new(&row.stored, is_sent.then_some(Sending::InOrder))
+        })
     }
 
     pub fn replay(stored: &Stored) -> Arc<Self> {
-        Arc::new(Self::new(stored, frame::message(stored, Sending::Replay)))
+        Arc::new(Self::new(stored, Some(Sending::Replay)))
     }
 
     /// The same entry after its event was erased.
@@ -45,14 +49,18 @@ impl Entry {
         Arc::new(Self {
             delivery_id: self.delivery_id.clone(),
             message: Bytes::new(),
+            with_credentials: None,
             is_erased: true,
             verdicts: Verdicts::default(),
             ..*self
         })
     }
 
-    fn new(stored: &Stored, message: Bytes) -> Self {
+    /// Without `sending`, the entry has no message.
+    fn new(stored: &Stored, sending: Option<Sending>) -> Self {
         let event = &stored.event;
+        let serialise = |stored: &Stored| sending.map(|sending| frame::message(stored, sending));
+        let message = serialise(stored).unwrap_or_default();
         Self {
             sequence: event.sequence,
             received_at: event.received_at,
@@ -60,14 +68,20 @@ impl Entry {
             delivery_id: event.delivery_id().into(),
             is_large: is_large(stored.body_bytes, &event.headers, message.len()),
             message,
+            with_credentials: stored.with_credentials().as_ref().and_then(serialise),
             is_erased: false,
             verdicts: Verdicts::default(),
         }
     }
 
+    /// The bytes of its messages.
+    pub fn message_bytes(&self) -> usize {
+        self.message.len() + self.with_credentials.as_ref().map_or(0, Bytes::len)
+    }
+
     /// Approximate memory in bytes.
     pub fn weight(&self) -> usize {
-        self.message.len() + self.delivery_id.len() + OVERHEAD
+        self.message_bytes() + self.delivery_id.len() + OVERHEAD
     }
 }
 

@@ -28,6 +28,8 @@ pub struct Feed {
     replays: Mutex<Replays>,
     head: watch::Sender<Head>,
     resets: AtomicU64,
+    /// The highest [`Head::credential_locations`] so far.
+    credential_locations: Mutex<i32>,
     wake: watch::Sender<()>,
     usage: Mutex<Usage>,
 }
@@ -44,7 +46,7 @@ impl Replays {
     /// The entries stay, because their positions are the numbers of the replays.
     fn erase(&mut self, sequences: &[i64]) {
         for entry in self.entries.iter_mut().filter(|entry| sequences.contains(&entry.sequence)) {
-            self.bytes -= entry.message.len();
+            self.bytes -= entry.message_bytes();
             *entry = entry.erased();
         }
     }
@@ -81,6 +83,7 @@ impl Feed {
             replays: Mutex::default(),
             head: watch::Sender::new(Head::NONE),
             resets: AtomicU64::new(0),
+            credential_locations: Mutex::new(0),
             wake: watch::Sender::new(()),
             usage: Mutex::new(Usage { listeners: 0, active: false, idle_since: Instant::now() }),
         }
@@ -126,6 +129,7 @@ impl Feed {
 
     /// Stores a newer head and ignores an older one, because several tasks read heads. Only [`Feed::reset`] lowers it.
     pub fn advance_head(&self, head: Head) {
+        self.follow_credentials(head.credential_locations);
         let known = self.head().log_version;
         if known != head.log_version && known != 0 && head.log_version != 0 {
             return self.reset(head);
@@ -140,6 +144,16 @@ impl Feed {
         });
     }
 
+    /// Drops the ring when the source has a new location for credentials, which its messages do not mask yet.
+    fn follow_credentials(&self, locations: i32) {
+        // Stays locked, so that no new listener passes before the ring is gone.
+        let mut known = self.credential_locations.lock();
+        if locations > *known {
+            *known = locations;
+            self.reload();
+        }
+    }
+
     /// Drops all events in memory, because a failover or a restore may have lost them. The feeder loads the ring again.
     pub fn reset(&self, head: Head) {
         self.drop_ring(|replays| {
@@ -148,7 +162,7 @@ impl Feed {
         self.head.send_replace(head);
     }
 
-    /// Drops the ring, because some events may have been erased. Replays wait until the feeder has loaded it again.
+    /// Drops the ring, because its messages may be out of date. Replays wait until the feeder has loaded it again.
     pub(super) fn reload(&self) {
         self.drop_ring(|_| {});
         self.head.send_modify(|_| {});
@@ -243,11 +257,11 @@ impl Feed {
         if resets != self.resets() {
             return false;
         }
-        replays.bytes += entry.message.len();
+        replays.bytes += entry.message_bytes();
         replays.entries.push_back(entry);
         while replays.entries.len() > MAX_REPLAYS || replays.bytes > MAX_REPLAY_BYTES {
             let Some(oldest) = replays.entries.pop_front() else { break };
-            replays.bytes -= oldest.message.len();
+            replays.bytes -= oldest.message_bytes();
             replays.first += 1;
         }
         drop(replays);

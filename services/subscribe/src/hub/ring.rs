@@ -100,6 +100,7 @@ mod tests {
                 provider_timestamp: None,
                 delivery_id: "".into(),
                 message: Bytes::from(vec![b'x'; 1000]),
+                with_credentials: None,
                 is_erased: false,
                 is_large: false,
                 verdicts: Verdicts::default(),

@@ -6,7 +6,7 @@ use super::output::{Download, JsonLines, OCTET_STREAM};
 use crate::error::RequestError;
 use crate::frame::{self, MAX_INLINE_BODY_BYTES};
 use crate::search::{Conditions, Scan};
-use crate::store::{self, Listed};
+use crate::store::{self, Listed, Token};
 use actix_web::HttpResponse;
 use actix_web::body::SizedStream;
 use actix_web::http::header;
@@ -132,8 +132,8 @@ pub(super) async fn show(
     context: RequestContext,
     path: Path<EventPath>,
 ) -> Result<Json<EventDetail>, RequestError> {
-    let source = authorize_source(&context, &path.source).await?;
-    let sequence = path.sequence()?;
+    let token = authorized_token(&context, &path.source).await?;
+    let (source, sequence) = (path.source.clone(), path.sequence()?);
     let found = context
         .service
         .database
@@ -148,6 +148,7 @@ pub(super) async fn show(
         })
         .await?;
     let Some((stored, push, duplicates)) = found else { return Err(missing(&context, &path).await?) };
+    let stored = stored.with_credentials().filter(|_| token.reads_credentials).unwrap_or(stored);
     Ok(Json(EventDetail { event: frame::fetched(&stored), push, duplicates }))
 }
 
@@ -201,7 +202,11 @@ fn chunks(
 
 /// Returns the source if it is configured and the token may read it.
 async fn authorize_source(context: &RequestContext, source: &str) -> Result<String, RequestError> {
+    authorized_token(context, source).await.map(|_| source.to_owned())
+}
+
+/// As [`authorize_source`], but returns the token.
+async fn authorized_token(context: &RequestContext, source: &str) -> Result<Token, RequestError> {
     context.service.hub.find(source).await?.ok_or(RequestError::UnknownSource)?;
-    auth::authorize(context, &[source.to_owned()]).await?;
-    Ok(source.to_owned())
+    auth::authorize(context, &[source.to_owned()]).await
 }

@@ -155,7 +155,7 @@ async fn open(context: &RequestContext, request: &StreamRequest) -> Result<Event
     for (feed, start) in feeds.into_iter().zip(starts) {
         let head = service.hub.read_head(&feed.source).await?;
         let cursor = start.cursor(head.sequence);
-        let stream = OpenStream::new(token.id, Arc::clone(&feed.source), cursor, Arc::clone(socket));
+        let stream = OpenStream::new(&token, Arc::clone(&feed.source), cursor, Arc::clone(socket));
         let registration = service.registry.register(stream).ok_or(RequestError::Stopping)?;
         let options = StreamOptions {
             cursor,

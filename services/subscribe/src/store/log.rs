@@ -4,7 +4,7 @@
 use hooks_api::subscribe::Missed;
 use hooks_core::day::Day;
 use hooks_core::db::{Connection, FromRow};
-use hooks_core::event::Event;
+use hooks_core::event::{Event, Header};
 use hooks_core::event_days::day_after;
 use hooks_verify::Locations;
 use std::borrow::Cow;
@@ -14,12 +14,14 @@ use uuid::Uuid;
 
 hooks_core::statements! {
     /// The newest sequence of each source in $1 (text[]), its arrival time, and whether this server is a standby: a
-    /// pinned connection to a demoted primary keeps working otherwise. Reads at most one row per source by primary key;
+    /// pinned connection to a demoted primary keeps working otherwise. Reads at most two rows per source by primary key;
     /// no locks.
     HEADS =
         "select source, last_sequence, last_received_at, pg_is_in_recovery() as standby,
-            (select hooks_relay.log_version()) as log_version
-         from hooks_relay.source_heads
+            (select hooks_relay.log_version()) as log_version,
+            coalesce((select cardinality(credentials) from hooks_relay.sources where name = h.source), 0)
+                as credential_locations
+         from hooks_relay.source_heads h
          where source = any($1)";
     /// The numbers after $2 and before $3 that events of source $1 had.
     USED =
@@ -64,11 +66,18 @@ pub struct Head {
     pub received_at: OffsetDateTime,
     /// Changes when the log may have lost events. 0 if it is not known.
     pub log_version: i64,
+    /// In how many locations the source has had credentials. It grows with a new scheme.
+    pub credential_locations: i32,
 }
 
 impl Head {
     /// The head of a source without events.
-    pub const NONE: Head = Head { sequence: 0, received_at: OffsetDateTime::UNIX_EPOCH, log_version: 0 };
+    pub const NONE: Head = Head {
+        sequence: 0,
+        received_at: OffsetDateTime::UNIX_EPOCH,
+        log_version: 0,
+        credential_locations: 0,
+    };
 }
 
 /// The heads of those sources that have events, each with whether the server is a standby.
@@ -79,6 +88,7 @@ pub async fn heads(connection: &Connection, sources: &[String]) -> Result<Vec<(S
             sequence: row.try_get("last_sequence")?,
             received_at: row.try_get("last_received_at")?,
             log_version: row.try_get("log_version")?,
+            credential_locations: row.try_get("credential_locations")?,
         };
         Ok((row.try_get("source")?, head, row.try_get("standby")?))
     };
@@ -157,7 +167,7 @@ pub struct DayQuery<'a> {
 }
 
 /// An event from the log and the length of its body. The event's body is empty if it is longer than the
-/// reader requested. Credentials in its path, their copies in headers, and the secrets of proxies are masked.
+/// reader requested. Reusable credentials in its path and headers, their copies, and the secrets of proxies are masked.
 #[derive(Debug, Clone)]
 pub struct Stored {
     pub event: Event,
@@ -166,6 +176,16 @@ pub struct Stored {
     pub scheme_headers: Vec<String>,
     /// The headers that hold the source's credential.
     pub credential_headers: Vec<String>,
+    /// The headers with their reusable credentials. None if the event has none.
+    pub unmasked_headers: Option<Vec<Header>>,
+}
+
+impl Stored {
+    /// The event for tokens with the scope `credentials`. None if it is the same for all tokens.
+    pub fn with_credentials(&self) -> Option<Self> {
+        let headers = self.unmasked_headers.clone()?;
+        Some(Self { event: Event { headers, ..self.event.clone() }, ..self.clone() })
+    }
 }
 
 /// An event of a page. A stale one has neither headers nor body.
@@ -246,12 +266,17 @@ fn stored(row: &Row) -> Result<Stored, Error> {
     if let Cow::Owned(masked) = locations.without_proxy_secrets(&event.target, &event.headers) {
         event.headers = masked;
     }
+    let unmasked_headers = match locations.without_reusable(&event.headers) {
+        Cow::Owned(masked) => Some(std::mem::replace(&mut event.headers, masked)),
+        Cow::Borrowed(_) => None,
+    };
     event.target = locations.target(&event.target).into_bytes();
     Ok(Stored {
         event,
         body_bytes: row.try_get("body_bytes")?,
         credential_headers: locations.credential_headers(),
         scheme_headers: locations.scheme_headers,
+        unmasked_headers,
     })
 }
 

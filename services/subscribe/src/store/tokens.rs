@@ -7,11 +7,13 @@ use uuid::Uuid;
 hooks_core::statements! {
     /// The valid token with hash $1. `is_use_recorded`: its last use was written within the last minute.
     FIND_TOKEN =
-        "select id, reads, coalesce(last_used_at > now() - interval '1 minute', false) as is_use_recorded
+        "select id, reads, reads_credentials,
+            coalesce(last_used_at > now() - interval '1 minute', false) as is_use_recorded
          from hooks_relay.token_rights
          where secret_hash = $1";
     /// Those of the tokens $1 (uuid[]) that are valid.
-    VALID_TOKENS = "select id, reads, true as is_use_recorded from hooks_relay.token_rights where id = any($1)";
+    VALID_TOKENS =
+        "select id, reads, reads_credentials, true as is_use_recorded from hooks_relay.token_rights where id = any($1)";
     RECORD_TOKEN_USE = include_str!("record_token_use.sql");
 }
 
@@ -21,6 +23,8 @@ pub struct Token {
     pub id: Uuid,
     /// None: all sources.
     reads: Option<Vec<String>>,
+    /// It gets reusable credentials unmasked.
+    pub reads_credentials: bool,
     /// The last use was written within the last minute.
     pub is_use_recorded: bool,
 }

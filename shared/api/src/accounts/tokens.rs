@@ -17,7 +17,7 @@ const MAX_SCOPE_BYTES: usize = 64;
 pub struct Token {
     pub id: Uuid,
     pub name: String,
-    /// Names of sources, `account` or `admin`.
+    /// Names of sources, `account`, `credentials` or `admin`.
     pub scopes: Vec<String>,
     pub kind: TokenKind,
     /// Null if the token belongs to the installation instead of a user.
@@ -37,6 +37,12 @@ pub struct Token {
 }
 
 impl Token {
+    /// The scopes in which a credential in the body gives the token more than it was meant to have. A publish token
+    /// reads nothing, and an administrator's token may do everything.
+    pub fn sources_to_warn_of(&self) -> &[String] {
+        if self.kind == TokenKind::Publish || self.has_scope("admin") { &[] } else { &self.scopes }
+    }
+
     pub fn has_scope(&self, scope: &str) -> bool {
         self.scopes.iter().any(|known| known == scope)
     }
@@ -122,7 +128,7 @@ impl<'de> Deserialize<'de> for TokenOwner {
 #[serde(deny_unknown_fields)]
 pub struct NewToken {
     pub name: String,
-    /// Names of sources, `account` or `admin`. An element may be a comma-separated list.
+    /// Names of sources, `account`, `credentials` or `admin`. An element may be a comma-separated list.
     pub scopes: Vec<String>,
     /// Default: `pat` for your own tokens, `listener` for tokens without an owner.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -164,7 +170,7 @@ pub fn clean_scopes(given: &[String]) -> Result<Vec<String>, FieldError> {
         if scope.len() > MAX_SCOPE_BYTES
             || !scope.bytes().all(|b| b.is_ascii_alphanumeric() || b"_-.".contains(&b))
         {
-            return Err("each must be the name of a source, `admin` or `account`".into());
+            return Err("each must be the name of a source, `account`, `credentials` or `admin`".into());
         }
         if !scopes.iter().any(|known| known == scope) {
             scopes.push(scope.to_owned());
@@ -186,6 +192,20 @@ pub struct CreatedToken {
     /// Names in `scopes` that are not configured as sources, for example because of a typo.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unknown_sources: Vec<String>,
+    /// Sources whose events have their credential in the body. Whoever reads them can also send events to them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub credential_in_body: Vec<String>,
+}
+
+/// The warning for the sources in a `credential_in_body`. None if there are none.
+pub fn credential_in_body_warning(sources: &[String]) -> Option<String> {
+    (!sources.is_empty()).then(|| {
+        format!(
+            "Events of {} have their credential in the body, which readers get unchanged. Whoever reads them can also \
+             send events. Give access only to those whom you trust with that.",
+            sources.join(", ")
+        )
+    })
 }
 
 #[cfg(test)]

@@ -64,6 +64,9 @@ pub struct UpdatedUser {
     pub user: User,
     /// After a demotion: the tokens without an owner that the user created. They stay valid until you revoke them.
     pub unowned_tokens: Vec<Token>,
+    /// Sources whose events have their credential in the body. Whoever reads them can also send events to them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub credential_in_body: Vec<String>,
 }
 
 /// Confirms a deactivation.
@@ -184,4 +187,7 @@ pub struct CreatedInvite {
     /// Names in `sources` that are not configured as sources, for example because of a typo.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unknown_sources: Vec<String>,
+    /// Sources whose events have their credential in the body. Whoever reads them can also send events to them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub credential_in_body: Vec<String>,
 }

@@ -44,6 +44,7 @@ pub struct Event<'a> {
     /// Path and query. Credentials are masked.
     pub path: Cow<'a, str>,
     /// `[name, value]` for every header, in order and as sent. A value that is not UTF-8 is `{"base64": …}`.
+    /// Reusable credentials and cookies are `***`, unless the token has the scope `credentials` or `admin`.
     #[schema(value_type = Vec<Vec<Value>>)]
     pub header_list: HeaderList<'a>,
     pub event_type: Option<Cow<'a, str>>,

@@ -341,8 +341,13 @@ fn methods(table: &Table<'_>) -> Vec<String> {
 /// Checks the name of a source.
 ///
 /// # Errors
-/// Unless it has 1 to 63 lower-case letters, digits, `_` and `-`, and begins with a letter or digit.
+/// Unless it has 1 to 63 lower-case letters, digits, `_` and `-`, begins with a letter or digit, and is not a
+/// scope with another meaning.
 pub fn check_name(name: &str) -> Result<(), FieldError> {
+    // A token for such a source would have the rights of that scope.
+    if crate::token::is_special(name) {
+        return Err(format!("`{name}` is reserved for a scope of tokens: choose another name").into());
+    }
     let good = |b: u8| b.is_ascii_lowercase() || b.is_ascii_digit();
     let fits = name.len() <= 63
         && name.bytes().next().is_some_and(good)

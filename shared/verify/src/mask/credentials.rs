@@ -70,21 +70,35 @@ pub(crate) fn scheme_headers(verifier: &Value) -> Vec<String> {
     selectors.into_iter().filter_map(name).collect()
 }
 
+/// The places of the secrets that a verifier reads only in handshakes, which are not stored as events.
+pub(super) fn in_handshakes(verifier: &Value) -> Vec<String> {
+    plan::tables(verifier).iter().flat_map(handshake_credentials).collect()
+}
+
 fn table_credentials(table: &Table) -> Vec<Selector> {
     let map = &table.map;
+    let ignores_body = |text: &String| Template::parse(text).is_ok_and(|template| template.ignores_body());
     let mut texts: Vec<String> = match map.get("type").and_then(Value::as_str) {
         Some("token") => owned_texts(map.get("from")),
         Some("basic") => vec!["header:Authorization".into()],
         // A token that does not cover the body is valid for every body.
         Some("jws") if map.get("body_hash").is_none_or(Value::is_null) => owned_texts(map.get("signature")),
+        // So is a signature of only a time, a URL or headers.
+        _ if owned_texts(map.get("signed")).iter().any(ignores_body) => owned_texts(map.get("signature")),
         _ => Vec::new(),
     };
-    for rule in map.get("challenge").and_then(Value::as_array).into_iter().flatten() {
+    texts.extend(handshake_credentials(table));
+    texts.iter().filter_map(|text| Selector::parse(text).ok()).collect()
+}
+
+fn handshake_credentials(table: &Table) -> Vec<String> {
+    let mut texts = Vec::new();
+    for rule in table.map.get("challenge").and_then(Value::as_array).into_iter().flatten() {
         let stored = rule["store_secret"].as_str();
         texts.extend(stored.map(|text| text.trim_matches(['{', '}']).to_owned()));
         texts.extend(rule["check"]["query"].as_str().map(|name| format!("query:{name}")));
     }
-    texts.iter().filter_map(|text| Selector::parse(text).ok()).collect()
+    texts
 }
 
 fn owned_texts(value: Option<&Value>) -> Vec<String> {
@@ -109,6 +123,11 @@ mod tests {
             (json!("notion"), &["json:/verification_token"]),
             (json!("meta"), &["query:hub.verify_token"]),
             (json!({"preset": "netlify", "body_hash": null}), &["header:X-Webhook-Signature"]),
+            (json!("mailgun"), &[]),
+            (
+                json!({"type": "hmac", "signature": "header:X-Sig", "signed": "{timestamp}{url}"}),
+                &["header:X-Sig"],
+            ),
             (json!([{"type": "token", "from": "form:a"}, "github"]), &["form:a"]),
             (json!({"combine": "all", "of": ["standard_webhooks", "basic-of-nobody"]}), &[]),
             (

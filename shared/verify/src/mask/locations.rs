@@ -24,7 +24,7 @@ fn is_proxy_header(name: &[u8]) -> bool {
     PROXY_HEADERS.iter().any(|known| is(name, known)) || PROXY_PREFIXES.iter().any(starts_with)
 }
 
-fn is(name: &[u8], known: &str) -> bool {
+pub(super) fn is(name: &[u8], known: &str) -> bool {
     name.eq_ignore_ascii_case(known.as_bytes())
 }
 
@@ -79,7 +79,10 @@ impl Locations {
 
     /// Whether the source's own credential is in this header.
     pub fn is_credential_header(&self, name: &[u8]) -> bool {
+        // The numbered headers of a family, such as `X-Sig-{n}`.
+        let stem = name.iter().rposition(|byte| !byte.is_ascii_digit()).map_or(0, |at| at + 1);
         self.has_credential("header:", name)
+            || stem < name.len() && self.has_credential("header:", &[&name[..stem], b"{n}"].concat())
     }
 
     /// The names of the headers that hold the source's own credential, in lower case.
@@ -204,7 +207,7 @@ fn last_word(value: &[u8]) -> &[u8] {
     value.trim_ascii().rsplit(|byte| *byte == b' ').next().unwrap_or_default()
 }
 
-fn basic_password(value: &[u8]) -> Option<Vec<u8>> {
+pub(super) fn basic_password(value: &[u8]) -> Option<Vec<u8>> {
     value.trim_ascii().get(..6).filter(|start| is(start, "basic "))?;
     let pair = Encoding::Base64.decode(last_word(value))?;
     pair.splitn(2, |byte| *byte == b':').nth(1).map(<[u8]>::to_vec)
@@ -216,7 +219,10 @@ fn without<'s>(text: &[u8], secrets: impl Iterator<Item = &'s [u8]>) -> Vec<u8> 
 }
 
 /// Copies the headers only if `change` returns another value for one of them.
-fn changed<'h>(headers: &'h [Header], change: impl Fn(&[u8], &[u8]) -> Option<Vec<u8>>) -> Cow<'h, [Header]> {
+pub(super) fn changed<'h>(
+    headers: &'h [Header],
+    change: impl Fn(&[u8], &[u8]) -> Option<Vec<u8>>,
+) -> Cow<'h, [Header]> {
     let mut all = Cow::Borrowed(headers);
     for (at, (name, value)) in headers.iter().enumerate() {
         if let Some(new) = change(name, value).filter(|new| new != value) {

@@ -4,6 +4,7 @@
 mod body;
 pub(crate) mod credentials;
 pub(crate) mod locations;
+mod readers;
 mod scripts;
 mod secrets;
 
@@ -45,15 +46,7 @@ static PRESET_CREDENTIALS: LazyLock<Vec<Selector>> =
 pub fn credentials(request: &mut OwnedRequest, settings: &Settings, others: &[Secret], keep: usize) {
     let mut selectors = credential_selectors(&settings.verifier);
     selectors.extend(PRESET_CREDENTIALS.iter().cloned());
-    let hides_field =
-        |name: &str| is_sensitive_field(name) || selectors.contains(&Selector::Form(name.to_owned()));
-    let fields = View::new(request.request()).multipart().to_vec();
-    for (name, value) in fields.iter().take(MAX_MASKED_FIELDS) {
-        if hides_field(&String::from_utf8_lossy(name)) && !value.is_empty() {
-            let part = |value: &[u8]| [b"\r\n\r\n", value, b"\r\n--"].concat();
-            request.body = replace(&request.body, &part(value), &part(MASK.as_bytes()));
-        }
-    }
+    mask_fields(request, &selectors, is_sensitive_field);
     let locations = Locations::from_verifier(&settings.verifier);
     request.headers =
         locations.without_proxy_secrets(request.target.as_bytes(), &request.headers).into_owned();
@@ -66,20 +59,6 @@ pub fn credentials(request: &mut OwnedRequest, settings: &Settings, others: &[Se
     request.target = masked_target(&request.target, |name| {
         is_sensitive_parameter(name) || selectors.contains(&Selector::Query(name.to_owned()))
     });
-    // Do not search JSON for form fields by name. If a text contains `&token=`, the rest of the body would count as its
-    // value.
-    let is_json = matches!(request.body.trim_ascii_start().first(), Some(b'{' | b'['));
-    request.body = body::pairs(&request.body, |name| {
-        !is_json && is_sensitive_field(name) || selectors.contains(&Selector::Form(name.to_owned()))
-    });
-    let pointers = selectors
-        .iter()
-        .filter_map(|selector| if let Selector::Json(it) = selector { Some(it) } else { None });
-    // A credential without a name, such as a list item, cannot be found by name. Mask the whole body.
-    request.body = match pointers.map(Pointer::last_name).collect::<Option<Vec<&str>>>() {
-        Some(names) => body::json(&request.body, |name| is_sensitive_field(name) || names.contains(&name)),
-        None => MASK.into(),
-    };
     // Short texts also appear by chance. Masking them would reveal the secret.
     let own = settings.all_secrets();
     let secrets = own.iter().chain(others).filter(|secret| secret.expose_secret().len() >= MIN_SECRET_LENGTH);
@@ -91,6 +70,32 @@ pub fn credentials(request: &mut OwnedRequest, settings: &Settings, others: &[Se
     // The cut may have split a secret, so drop as many bytes as the longest one has.
     let whole = request.body.len() - if cut { longest.min(request.body.len()) } else { 0 };
     request.body.truncate(whole.min(keep));
+}
+
+/// Masks the fields of the body that `selectors` name, and those whose name `is_sensitive`.
+fn mask_fields(request: &mut OwnedRequest, selectors: &[Selector], is_sensitive: fn(&str) -> bool) {
+    let hides_field = |name: &str| is_sensitive(name) || selectors.contains(&Selector::Form(name.to_owned()));
+    let fields = View::new(request.request()).multipart().to_vec();
+    for (name, value) in fields.iter().take(MAX_MASKED_FIELDS) {
+        if hides_field(&String::from_utf8_lossy(name)) && !value.is_empty() {
+            let part = |value: &[u8]| [b"\r\n\r\n", value, b"\r\n--"].concat();
+            request.body = replace(&request.body, &part(value), &part(MASK.as_bytes()));
+        }
+    }
+    // Do not search JSON for form fields by name. If a text contains `&token=`, the rest of the body would count as its
+    // value.
+    let is_json = matches!(request.body.trim_ascii_start().first(), Some(b'{' | b'['));
+    request.body = body::pairs(&request.body, |name| {
+        !is_json && is_sensitive(name) || selectors.contains(&Selector::Form(name.to_owned()))
+    });
+    let pointers = selectors
+        .iter()
+        .filter_map(|selector| if let Selector::Json(it) = selector { Some(it) } else { None });
+    // A credential without a name, such as a list item, cannot be found by name. Mask the whole body.
+    request.body = match pointers.map(Pointer::last_name).collect::<Option<Vec<&str>>>() {
+        Some(names) => body::json(&request.body, |name| is_sensitive(name) || names.contains(&name)),
+        None => MASK.into(),
+    };
 }
 
 pub(super) fn masked_target(target: &str, hides: impl Fn(&str) -> bool) -> String {

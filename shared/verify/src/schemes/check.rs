@@ -60,6 +60,10 @@ pub(crate) trait Check: fmt::Debug + Send + Sync {
     fn content(&self, _view: &View<'_>) -> Option<[u8; 32]> {
         None
     }
+    /// Whether the signature is valid for every body. Different events can then have the same [`Self::content`].
+    fn is_reusable(&self) -> bool {
+        false
+    }
     /// The value of `WWW-Authenticate`, if the check is one of HTTP's own.
     fn www_authenticate(&self) -> Option<&'static str> {
         None

@@ -293,6 +293,10 @@ impl Check for Jws {
         Some(Sha256::digest(self.token(view).ok()?.signing_input).into())
     }
 
+    fn is_reusable(&self) -> bool {
+        self.body_hash.is_none()
+    }
+
     fn renewable(&self) -> Result<SignsUrl, NotRenewable> {
         Err(if matches!(self.keys, JwsKeys::Hs256(_)) {
             NotRenewable::Format

@@ -216,7 +216,8 @@ impl Scheme {
             ids.extend(self.id_with_event_type.then(|| event_type.clone().unwrap_or_default()));
             Some(Dedupe::Ids(ids))
         } else {
-            let content = timestamp.and_then(|_| self.check.content(view));
+            let content =
+                timestamp.filter(|_| !self.check.is_reusable()).and_then(|_| self.check.content(view));
             content.map(Dedupe::SignedContent).or(self.unique_bodies.then_some(Dedupe::Body))
         };
         let scheme = self.renewable().map(|scheme| scheme.id);
@@ -238,6 +239,7 @@ impl Scheme {
         Summary {
             what: coverage.what,
             body_protected: coverage.exposed.is_none(),
+            is_reusable: self.check.is_reusable(),
             time_protected: coverage.time,
             age_protected: max_age.is_some(),
             max_age,

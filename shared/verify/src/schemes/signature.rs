@@ -386,6 +386,10 @@ impl Check for SignatureCheck {
         Some(hash.finalize().into())
     }
 
+    fn is_reusable(&self) -> bool {
+        self.templates.iter().any(Template::ignores_body)
+    }
+
     fn coverage(&self) -> Coverage {
         Coverage {
             what: format!("{} in {}", self.algorithm.name(), self.credential_name()),

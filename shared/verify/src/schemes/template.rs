@@ -60,6 +60,11 @@ impl Template {
         self.0.iter().any(|piece| matches!(piece, Piece::Body | Piece::BodyEscaped))
     }
 
+    /// Whether the signed text has no part of the body, so that its signature is valid for every body.
+    pub(crate) fn ignores_body(&self) -> bool {
+        !self.covers_body() && !self.fields().any(Selector::in_body)
+    }
+
     pub(crate) fn needs_url(&self) -> bool {
         self.0.iter().any(|piece| matches!(piece, Piece::Url | Piece::UrlDecoded))
     }

@@ -117,6 +117,22 @@ fn only_the_version_that_signs_the_url_needs_a_url() {
 }
 
 #[test]
+fn token_that_is_valid_for_every_body_identifies_no_event() {
+    let jws = json!({
+        "type": "jws", "algorithm": "HS256", "signature": "header:X-Jwt", "timestamp": {"from": "claim:iat"},
+    });
+    let hmac = json!({
+        "type": "hmac", "signature": "header:X-Sig", "signed": "{timestamp}", "timestamp": {"from": "header:X-Time"},
+    });
+    for verifier in [jws, hmac] {
+        let Verdict::Ok(verified) = verdict(&settings(verifier.clone()), &signed(&verifier)) else {
+            panic!("{verifier} is rejected")
+        };
+        assert_eq!((verified.timestamp, verified.dedupe), (Some(NOW), None), "{verifier}");
+    }
+}
+
+#[test]
 fn token_is_added_to_a_form_body() {
     let verifier = json!({"type": "token", "from": "form:token"});
     let mut parts = signed(&verifier);

@@ -6,6 +6,7 @@ use hooks_api::subscribe::{Body, Event};
 use hooks_api::{FieldError, Timestamp};
 use hooks_core::event::Header;
 use hooks_verify::Locations;
+use hooks_verify::mask::MASK;
 use sha2::{Digest, Sha256};
 use std::borrow::Cow;
 
@@ -88,6 +89,11 @@ impl Message {
             body,
             locations: &self.locations,
         }
+    }
+
+    /// Whether subscribe has masked this header, because the token lacks the scope `credentials`.
+    pub fn is_masked(&self, (name, value): &Header) -> bool {
+        value == MASK.as_bytes() && self.locations.is_reusable(name, &self.headers)
     }
 
     pub fn body_bytes(&self) -> u64 {

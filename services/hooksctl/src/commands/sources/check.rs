@@ -258,7 +258,7 @@ fn describe_duplicates(method: &Summary, source: &Source) -> String {
         }
         DedupeWindow::For(window) => format!("within {}", describe_duration(window.as_secs())),
     };
-    match (method.id.as_slice(), method.time_protected) {
+    match (method.id.as_slice(), method.time_protected && !method.is_reusable) {
         ([], true) => format!("no id: the same signed content, its timestamp included, {window}"),
         ([], false) if method.unique_bodies => format!("no id: the same body {window} (unique_bodies)"),
         ([], false) => format!("no id: only the same Idempotency-Key and body {window}"),

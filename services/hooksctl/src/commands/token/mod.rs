@@ -6,7 +6,9 @@ mod stored;
 use crate::args::Global;
 use crate::args::lifetime;
 use crate::error::CommandError;
-use crate::output::fields::{List, json_line, names, time, warn_of_unknown_sources};
+use crate::output::fields::{
+    List, json_line, names, time, warn_of_credential_in_body, warn_of_unknown_sources,
+};
 use crate::output::{Colour, Column, Paint, line, note, printable};
 use anyhow::Result;
 use hooks_api::TokenKind;
@@ -27,12 +29,13 @@ pub enum Command {
 ///
 /// A listener token receives the events of the sources in its scopes, and a publish token publishes events to them.
 /// A personal token (pat) also reads them in the inspector. `--scope admin` may do everything except publishing.
-/// If a member creates a personal token, it can read all their sources.
+/// If a member creates a personal token, it can read all their sources. Keys and cookies in headers are masked, unless
+/// an administrator adds `--scope credentials`.
 ///
 /// Talks to the database if HOOKS_DATABASE_URL is set, otherwise to the inspector.
 #[derive(Debug, clap::Args)]
 pub struct CreateArgs {
-    /// Source, or admin
+    /// Source, credentials, or admin
     ///
     /// Repeat the option or separate names by commas.
     #[arg(long = "scope", short = 's', value_delimiter = ',', required = true, value_name = "SCOPE")]
@@ -98,6 +101,7 @@ async fn create(global: &Global, request: &NewToken) -> Result<()> {
         true => stored::create(request).await?,
         false => global.inspector()?.create_token(request).await?,
     };
+    warn_of_credential_in_body(&created.credential_in_body);
     if global.json {
         return json_line(&created);
     }

@@ -10,6 +10,7 @@ use hooks_core::ExposeSecret as _;
 use hooks_core::audit::{self, Actor, Entry};
 use hooks_core::db::{Connection, ConnectionOptions, notify_once, transaction};
 use hooks_core::token;
+use hooks_verify::Locations;
 use serde_json::json;
 use uuid::Uuid;
 
@@ -33,6 +34,7 @@ pub async fn create(request: &NewToken) -> Result<CreatedToken> {
     let (id, secret) = (Uuid::new_v4(), token::mint());
     let (kind, hash) = (kind.unwrap_or(TokenKind::Listener), token::hash(secret.expose_secret()));
     let lifetime = expires_in_seconds.map(|seconds| seconds as f64);
+    let rows = connection.rows(store::SOURCE_CREDENTIALS, &[scopes]).await.map_err(database::failed)?;
     let created = transaction(&connection, async {
         let created: Vec<Token> =
             connection.list(store::CREATE_TOKEN, &[&id, name, &kind, scopes, &hash, &lifetime]).await?;
@@ -42,7 +44,13 @@ pub async fn create(request: &NewToken) -> Result<CreatedToken> {
     });
     let token =
         created.await.map_err(database::failed)?.pop().context("the database has not returned the token")?;
-    Ok(CreatedToken { token, plaintext: secret.expose_secret().to_owned(), unknown_sources: Vec::new() })
+    let in_body = rows.iter().filter(|row| {
+        Locations { credentials: row.get("credentials"), ..Locations::default() }.has_credential_in_body()
+    });
+    let mut credential_in_body: Vec<String> = in_body.map(|row| row.get("name")).collect();
+    credential_in_body.retain(|source| token.sources_to_warn_of().contains(source));
+    let plaintext = secret.expose_secret().to_owned();
+    Ok(CreatedToken { token, plaintext, unknown_sources: Vec::new(), credential_in_body })
 }
 
 pub async fn list(all: bool) -> Result<Vec<Token>> {

@@ -7,6 +7,8 @@ hooks_core::statements! {
         "insert into hooks_relay.tokens (id, name, kind, scopes, secret_hash, expires_at)
          values ($1, $2, $3, $4, $5, now() + $6::float8 * interval '1 second')
          returning id, name, kind, scopes, owner_id, created_by, created_at, expires_at, revoked_at, last_used_at";
+    /// Where the sources $1 have had their credentials.
+    pub SOURCE_CREDENTIALS = "select name, credentials from hooks_relay.sources where name = any($1) order by name";
     /// All tokens, newest first. $1 includes revoked and expired ones.
     pub LIST_TOKENS =
         "select id, name, kind, scopes, owner_id, created_by, created_at, expires_at, revoked_at, last_used_at

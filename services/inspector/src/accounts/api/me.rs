@@ -2,7 +2,7 @@
 
 use super::tokens::page;
 use crate::accounts::{store, tokens, users};
-use crate::http::caller::{ACCOUNT_SCOPE, Caller};
+use crate::http::caller::Caller;
 use crate::http::error::Error;
 use crate::http::{Created, Json, NoContent, Query, RequestContext};
 use hooks_api::accounts::{
@@ -11,7 +11,7 @@ use hooks_api::accounts::{
 };
 use hooks_api::{Page, Timestamp};
 use hooks_core::audit::{Entry, record};
-use hooks_core::token::ADMIN_SCOPE;
+use hooks_core::token::{ACCOUNT_SCOPE, ADMIN_SCOPE};
 
 fn view(user: &User) -> Me {
     let mut held = user.sources.clone();

@@ -3,15 +3,15 @@
 use crate::accounts::api::tokens::page as read_page;
 use crate::accounts::store;
 use crate::accounts::tokens;
-use crate::http::caller::{ACCOUNT_SCOPE, VisibleSources};
+use crate::http::caller::VisibleSources;
 use crate::http::error::Error;
 use crate::http::{Pairs, RequestContext, Response, encode};
 use crate::ui::fields::{check, copyable, field, paging, select};
 use crate::ui::layout::{csrf, detail, error_note, page_with};
 use crate::ui::words::{Tone, status, when, when_or};
 use hooks_api::TokenKind;
-use hooks_api::accounts::{CreatedToken, NewToken, Token};
-use hooks_core::token::ADMIN_SCOPE;
+use hooks_api::accounts::{CreatedToken, NewToken, Token, credential_in_body_warning};
+use hooks_core::token::{ACCOUNT_SCOPE, ADMIN_SCOPE, CREDENTIALS_SCOPE, is_special};
 use maud::{Markup, html};
 use std::collections::HashMap;
 use uuid::Uuid;
@@ -176,6 +176,14 @@ fn scope_boxes(context: &RequestContext, legend: &str, chosen: &[&str], own: boo
             (check(
                 "checkbox",
                 "scopes",
+                CREDENTIALS_SCOPE,
+                "Credentials",
+                "Gets keys and cookies in headers unmasked, and so can send events to sources that use a key.",
+                chosen.contains(&CREDENTIALS_SCOPE),
+            ))
+            (check(
+                "checkbox",
+                "scopes",
                 ADMIN_SCOPE,
                 "Administration",
                 "Everything that an administrator may do.",
@@ -187,9 +195,7 @@ fn scope_boxes(context: &RequestContext, legend: &str, chosen: &[&str], own: boo
 
 /// A checkbox for each source. Chosen sources that are not configured any more stay in the list.
 pub fn source_boxes(names: &[String], chosen: &[&str]) -> Markup {
-    let gone = chosen
-        .iter()
-        .filter(|name| !names.iter().any(|known| known == *name) && !crate::http::caller::is_special(name));
+    let gone = chosen.iter().filter(|name| !names.iter().any(|known| known == *name) && !is_special(name));
     html! { div.choices { @for name in names.iter().map(String::as_str).chain(gone.copied()) {
         (check("checkbox", "scopes", name, name, "", chosen.contains(&name)))
     } } }
@@ -226,6 +232,7 @@ pub async fn create_in(context: &RequestContext, list: (&str, &str)) -> Result<R
 fn created(context: &RequestContext, list: (&str, &str), result: &CreatedToken) -> Response {
     let content = html! {
         (unknown(context, &result.token.scopes))
+        (credential_in_body(&result.credential_in_body))
         div.card {
             p { "Copy the token now. It is shown only once." }
             div.command { (copyable("secret", &result.plaintext)) }
@@ -245,6 +252,11 @@ pub fn unknown(context: &RequestContext, scopes: &[String]) -> Markup {
             }
         }
     }
+}
+
+/// Warns that readers of these sources get their credentials.
+pub fn credential_in_body(sources: &[String]) -> Markup {
+    html! { @if let Some(warning) = credential_in_body_warning(sources) { p.note.wait { (warning) } } }
 }
 
 pub async fn create(context: RequestContext) -> Result<Response, Error> {

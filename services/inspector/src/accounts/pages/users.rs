@@ -1,6 +1,7 @@
 //! Users and invites.
 
-use super::tokens::{source_boxes, unknown};
+use super::tokens::{credential_in_body, source_boxes, unknown};
+use crate::accounts::tokens::credential_in_body_for;
 use crate::accounts::{invites, store, users};
 use crate::http::error::Error;
 use crate::http::{Pairs, RequestContext, Response};
@@ -22,7 +23,13 @@ pub async fn list(context: RequestContext) -> Result<Response, Error> {
     let users = store::users::list(&db, None, "", MAX_ROWS).await?;
     let open = store::invites::list(&db, Some(false), None, MAX_ROWS).await?;
     drop(db);
+    let active = users.iter().filter(|user| user.deactivated_at.is_none());
+    let mut exposed: Vec<String> =
+        active.flat_map(|user| credential_in_body_for(&context, user.role, &user.sources)).collect();
+    exposed.sort();
+    exposed.dedup();
     let content = html! {
+        (credential_in_body(&exposed))
         (unowned_tokens(&context).await?)
         @for user in &users { (card(&context, user)) }
         @if !open.is_empty() {
@@ -162,6 +169,7 @@ pub async fn invite(context: RequestContext) -> Result<Response, Error> {
     };
     let content = html! {
         (unknown(&context, &created.sources))
+        (credential_in_body(&created.credential_in_body))
         div.card {
             p {
                 "Send this link to the user. It is shown only once, works once, and expires on "

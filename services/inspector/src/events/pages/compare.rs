@@ -118,7 +118,8 @@ async fn previous(context: &RequestContext, event: &Event) -> Result<Option<(Str
 }
 
 pub async fn show(context: RequestContext) -> Result<Response, Error> {
-    let (event, body_bytes) = find(&context, MAX_BODY).await?;
+    let (mut event, body_bytes) = find(&context, MAX_BODY).await?;
+    context.state.schemes.mask_body(&mut event);
     let other = match context.query.get("with") {
         // A number is an event of the same source.
         Some(text) => {
@@ -132,7 +133,8 @@ pub async fn show(context: RequestContext) -> Result<Response, Error> {
     let name = event_name(event.event_type.as_deref(), &event.method);
     let content = match &other {
         Some((source, sequence)) => {
-            let (old, old_bytes) = find_one(&context, source, *sequence, MAX_BODY).await?;
+            let (mut old, old_bytes) = find_one(&context, source, *sequence, MAX_BODY).await?;
+            context.state.schemes.mask_body(&mut old);
             let payloads = compare(payload(&old, old_bytes), payload(&event, body_bytes));
             let headers = compare(headers(&context, &old), headers(&context, &event));
             let different = payloads.different.len() + headers.different.len();

@@ -1,5 +1,6 @@
 //! A stored request as a command for a shell.
 
+use super::detail_data::EventData;
 use crate::http::RequestContext;
 use hooks_core::event::Event;
 use hooks_verify::mask::MASK;
@@ -11,9 +12,10 @@ const MAX_INLINE_BODY_BYTES: usize = 100_000;
 const LEFT_OUT: [&str; 5] = ["host", "content-length", "connection", "transfer-encoding", "accept-encoding"];
 
 /// The command. A body that cannot be part of it has to be downloaded.
-pub fn show(context: &RequestContext, event: &Event, body_bytes: i64) -> Markup {
-    // Large bodies were not loaded.
-    let is_whole = event.body.len() as i64 == body_bytes;
+pub fn show(context: &RequestContext, data: &EventData) -> Markup {
+    let event = &data.event;
+    // Large bodies were not loaded, and a masked one is not what was received.
+    let is_whole = event.body.len() as i64 == data.body_bytes && !data.is_body_masked;
     let (command, as_file) = command(context, event, is_whole);
     html! {
         pre id="body" tabindex="0" { (command) }

@@ -24,6 +24,8 @@ pub const MAX_BODY: i64 = 1 << 20;
 pub struct EventData {
     pub event: Event,
     pub body_bytes: i64,
+    /// Whether the body of `event` has the mask in place of a credential.
+    pub is_body_masked: bool,
     pub deliveries: Vec<DeliveryDetail>,
     /// Subscriptions that have not reached the event yet, each with its status.
     pub ahead: Vec<(Subscription, Status)>,
@@ -40,7 +42,7 @@ pub struct EventData {
 
 impl EventData {
     pub async fn read(context: &RequestContext) -> Result<Self, Error> {
-        let (event, body_bytes) = find(context, MAX_BODY).await?;
+        let (mut event, body_bytes) = find(context, MAX_BODY).await?;
         let db = context.connection().await?;
         let (source, sequence) = (event.source.as_str(), event.sequence);
         let ids = push::store::deliveries::ids_by_event(&db, source, sequence).await?;
@@ -71,9 +73,11 @@ impl EventData {
             .iter()
             .filter_map(|subscription| Some((subscription.clone(), excluded.remove(&subscription.id)?)));
         let filtered = filtered.collect();
+        let is_body_masked = context.state.schemes.mask_body(&mut event);
         Ok(Self {
             event,
             body_bytes,
+            is_body_masked,
             deliveries,
             ahead,
             filtered,

@@ -69,11 +69,12 @@ pub fn show(context: &RequestContext, data: &EventData, links: &ValueLinks<'_>, 
             @if data.body_bytes > MAX_BODY { p.faint {
                 "The body is too large to show (" (size(data.body_bytes)) "). Download it instead."
             } }
+            @if data.is_body_masked { p.faint { "The credential in the body is masked. The download has it." } }
             @match chosen {
                 Tab::Body(View::Json) => (json(event, links)),
                 Tab::Body(view) => (body::show(view, &event.body, &format!("{here}/body?inline=1"))),
                 Tab::Headers => (headers(context, event, links)),
-                Tab::Curl => (curl::show(context, event, data.body_bytes)),
+                Tab::Curl => (curl::show(context, data)),
             }
         }
     } }

@@ -1,6 +1,5 @@
 //! Checks a managed source as ingest will read and compile it.
 
-use crate::http::caller::is_special;
 use crate::http::error::Error;
 use crate::sources::store::managed::StoredSource;
 use hooks_api::sources::SourceSettings;
@@ -36,14 +35,7 @@ pub fn secret_use(verifier: &Value) -> SecretUse {
 
 /// Checks the name of a new source. It is also the scope that tokens need for it.
 pub(super) fn name(name: &str) -> Result<(), FieldError> {
-    check_name(name).map_err(|error| error.within("name"))?;
-    match is_special(name) {
-        true => Err(FieldError::new(
-            "name",
-            format!("`{name}` is reserved for a scope of tokens: choose another name"),
-        )),
-        false => Ok(()),
-    }
+    check_name(name).map_err(|error| error.within("name"))
 }
 
 /// What a request says about the secret.

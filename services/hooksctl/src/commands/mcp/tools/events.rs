@@ -1,4 +1,4 @@
-//! The tools that read events from subscribe. It does not mask credentials in headers, so they return none of them.
+//! The tools that read events from subscribe. An administrator's token gets credentials in headers, so they return no headers.
 
 use super::Tool;
 use crate::client::Endpoint;

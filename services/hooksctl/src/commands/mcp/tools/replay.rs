@@ -5,7 +5,7 @@ use crate::client::Inspector;
 use crate::commands::mcp::arguments::Event;
 use crate::commands::mcp::summary::short;
 use crate::commands::mcp::{Context, redact};
-use crate::forwarding::AttemptResult;
+use crate::forwarding::{AttemptResult, masked_headers};
 use anyhow::{Context as _, Result, anyhow, ensure};
 use hooks_api::SubscriptionId;
 use hooks_api::events::{PushTargets, ReplayTargets};
@@ -90,6 +90,10 @@ async fn send(context: &Context, event: &Event) -> Result<Value> {
     let mut untrusted = json!({"response": masked(&response.excerpt)});
     if let Some(location) = response.head.header("location") {
         untrusted["location"] = short(&masked(location.as_bytes())).into();
+    }
+    let left_out = masked_headers(&message, &request);
+    if !left_out.is_empty() {
+        untrusted["masked_headers"] = left_out.into();
     }
     Ok(json!({
         "event": event.to_string(),
