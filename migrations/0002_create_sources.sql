@@ -19,6 +19,10 @@ create table hooks_relay.sources (
     expect_every interval,
     -- When `expect_every` was set. A source without events is silent from then on.
     expected_since timestamptz,
+    -- The provider sends the secret in a handshake, and none is configured. Ingest records this.
+    expects_handshake bool not null default false,
+    -- The first secret is accepted for ten minutes from then: since the source was added, or an operator allowed it.
+    handshake_opened_at timestamptz not null default clock_timestamp(),
 
     -- The definition of a managed source (ADR 24).
     -- JSON, or null unless the source is managed. Secrets are bound to this text, and jsonb would reorder its keys.

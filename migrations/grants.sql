@@ -51,6 +51,7 @@ grant select (source, captured_at, renewable_until) on hooks_relay.captured_secr
 grant select on hooks_relay.outboxes, hooks_relay.store_problems to PREFIX_inspector;
 grant select (source, ran_at, problem) on hooks_relay.recoveries to PREFIX_inspector;
 grant update (renewable_until) on hooks_relay.captured_secrets to PREFIX_inspector;
+grant update (handshake_opened_at) on hooks_relay.sources to PREFIX_inspector;
 grant select, insert on hooks_relay.replay_requests to PREFIX_inspector;
 grant select, update on hooks_relay.replay_head to PREFIX_inspector;
 grant select, insert, update on hooks_relay.tokens to PREFIX_inspector;

@@ -51,6 +51,9 @@ begin
     new.problem := null;
     if new.deleted_at is not null then
         new.expect_every := null;
+    elsif old.deleted_at is not null or old.verifier is distinct from new.verifier then
+        -- The source starts again without a secret.
+        new.handshake_opened_at := clock_timestamp();
     end if;
     return new;
 end

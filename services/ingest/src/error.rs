@@ -34,6 +34,8 @@ pub enum IngestError {
     /// The verification scheme decides the status.
     #[error("{}", .reason.as_str())]
     Rejected { reason: Reason, status: u16, detail: String, www_authenticate: Vec<&'static str> },
+    #[error("the time for a first handshake is over")]
+    LateHandshake(Arc<str>),
     #[error("loop detected: relays have sent this event on {hops} times")]
     Loop { hops: u32 },
     #[error("send a publish token: `Authorization: Bearer hk_…`")]
@@ -63,6 +65,7 @@ impl IngestError {
             IngestError::TooSlow => "too_slow",
             IngestError::NoCapacity => "no_capacity",
             IngestError::Rejected { reason, .. } => reason.as_str(),
+            IngestError::LateHandshake(_) => "late_handshake",
             IngestError::Loop { .. } => "loop",
             IngestError::NoToken => "no_token",
             IngestError::OtherToken => "other_token",
@@ -93,6 +96,10 @@ impl IngestError {
             IngestError::NeedsSecret => {
                 "The source has no secret yet. Set it on the source's page or with `hooksctl sources set-secret`.".into()
             }
+            IngestError::LateHandshake(source) => format!(
+                "The time for the first handshake has expired. Accept a secret on the source's page or with \
+                 `hooksctl sources renew-secret {source}`, then repeat the handshake at the provider."
+            ),
             IngestError::MethodNotAllowed { allow } => {
                 format!(
                     "The source accepts only {allow}. If its provider uses this method, add it to `methods`."
@@ -137,6 +144,7 @@ impl IngestError {
             IngestError::Rejected { status, .. } => {
                 StatusCode::from_u16(*status).unwrap_or(StatusCode::UNAUTHORIZED)
             }
+            IngestError::LateHandshake(_) => StatusCode::FORBIDDEN,
             IngestError::NotStorable => StatusCode::INTERNAL_SERVER_ERROR,
             IngestError::NoCapacity
             | IngestError::Unavailable

@@ -196,8 +196,10 @@ fn sources_api() -> Vec<Route> {
         route!(Post "/api/sources/{name}/secret" Admin api::managed::set_secret)
             .about("setSourceSecret", "Set or rotate the secret of a managed source")
             .idempotent(),
-        route!(Post "/api/sources/{source}/renew-secret" Admin api::sources::renew_secret)
-            .about("renewSourceSecret", "Let the provider replace its secret within the next ten minutes"),
+        route!(Post "/api/sources/{source}/renew-secret" Admin api::sources::renew_secret).about(
+            "renewSourceSecret",
+            "Let the provider set or replace its secret within the next ten minutes",
+        ),
         route!(Get "/api/sources/{source}/rejected" Admin api::rejected::list)
             .about("listRejectedRequests", "List rejected requests of a source, newest first"),
         route!(Get "/api/sources/{source}/rejected/{id}" Admin api::rejected::show).about(

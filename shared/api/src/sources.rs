@@ -102,7 +102,7 @@ pub struct Handshake {
 #[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
 pub struct SecretRenewal {
     pub source: String,
-    /// Until this time, the next handshake of the provider replaces the secret.
+    /// Until this time, the next handshake of the provider sets or replaces the secret.
     pub renewable_until: Timestamp,
 }
 

@@ -1,4 +1,4 @@
-//! Some providers send their signing secret in a handshake. This module lets operators replace such a secret, with
+//! Some providers send their signing secret in a handshake. This module lets operators accept another one, with
 //! `hooksctl sources renew-secret` or in the inspector.
 
 use crate::audit::{Actor, Entry, record};
@@ -8,16 +8,16 @@ use serde_json::json;
 use std::time::Duration;
 use time::OffsetDateTime;
 
-/// How long a new handshake is accepted: just long enough to start it at the provider. Anyone who sends a handshake
-/// first controls the source.
-const RENEWABLE: Duration = Duration::from_secs(600);
+/// How long a handshake is accepted after a source was added or an operator has allowed it: just long enough to start
+/// it at the provider. Anyone who sends a handshake first controls the source.
+pub const HANDSHAKE_WINDOW: Duration = Duration::from_secs(600);
 
 crate::statements! {
     RENEW_SECRET = include_str!("captured/renew_secret.sql");
 }
 
-/// Allows the next handshake of a source to replace its secret, and returns until when. Returns None if the source has
-/// no secret yet, because the first handshake is always accepted.
+/// Allows the next handshake of a source to set or replace its secret, and returns until when. Returns None if the
+/// source does not get its secret in a handshake.
 ///
 /// # Errors
 /// If the transaction fails. Then neither the secret nor the audit log has changed.
@@ -27,7 +27,8 @@ pub async fn renew(
     source: &str,
 ) -> Result<Option<OffsetDateTime>, tokio_postgres::Error> {
     transaction(connection, async {
-        let Some(row) = connection.row(RENEW_SECRET, &[&source, &RENEWABLE.as_secs_f64()]).await? else {
+        let Some(row) = connection.row(RENEW_SECRET, &[&source, &HANDSHAKE_WINDOW.as_secs_f64()]).await?
+        else {
             return Ok(None);
         };
         let until = row.try_get("renewable_until")?;

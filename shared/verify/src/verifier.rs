@@ -5,6 +5,7 @@ use crate::config::fields::{Fields, Report};
 use crate::config::plan::{self, Table, Tree};
 use crate::config::responses::{self, Ack};
 use crate::config::settings::Settings;
+use crate::handshake::OpenTexts;
 use crate::keys::store::KeyRequest;
 use crate::request::{Request, View};
 use crate::schemes::renewable::{NotRenewable, Renewable};
@@ -60,13 +61,15 @@ impl Verifier {
         let needs_secret = report.needs_secret.get();
         let (errors, mut warnings) = report.into_parts();
         let mistakes = mistaken_secrets(settings);
-        let Some(schemes) = schemes.filter(|_| errors.is_empty()) else {
+        let Some(mut schemes) = schemes.filter(|_| errors.is_empty()) else {
             // "Looks like an API key" helps more than "is not base64".
             let explained = |error: SettingsError| {
                 mistakes.iter().find(|mistake| mistake.key == error.key).cloned().unwrap_or(error)
             };
             return Err(errors.into_iter().map(explained).collect());
         };
+        let open_texts = OpenTexts::union(schemes.leaves().into_iter().map(|scheme| &scheme.open_texts));
+        schemes.leaves_mut().into_iter().for_each(|scheme| scheme.open_texts = open_texts.clone());
         warnings.extend(mistakes.iter().map(|mistake| format!("{} {}", mistake.key, mistake.message)));
         for (scheme, summary) in schemes.leaves().into_iter().zip(schemes.summary()) {
             let exposed = scheme.check.coverage().exposed.filter(|_| !summary.body_protected);
@@ -80,6 +83,11 @@ impl Verifier {
     /// [`Settings::secret_is_optional`]. False if the provider sends the secret in a handshake.
     pub fn needs_secret(&self) -> bool {
         self.needs_secret
+    }
+
+    /// Whether the provider sends the secret in a handshake.
+    pub fn stores_secret(&self) -> bool {
+        self.schemes.leaves().into_iter().any(Scheme::stores_secret)
     }
 
     /// Verifies one request. Never panics, whatever the request contains.

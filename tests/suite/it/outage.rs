@@ -272,6 +272,20 @@ async fn test_is_one_request_outside_a_blocked_queue() {
     relay.wait_for(traces, "12500").await;
 }
 
+/// Standard Webhooks signs `id.time.body`, so an id could be the beginning of another event.
+#[tokio::test]
+async fn inspector_cannot_choose_the_signed_id_of_a_test() {
+    let secret = sign::STANDARD_WEBHOOKS_SECRET;
+    let relay = Relay::start(&format!("  plain: {{verifier: standard_webhooks, secret: {secret}}}")).await;
+    relay.push_add("plain", "shop", &[]).await;
+    relay.wait_for("select count(for_renewal) from source_secrets", "1").await;
+    let insert = "insert into subscription_tests (id, subscription_id) select 'msg_1.1700000000.chosen', id from push_subscriptions";
+    relay.db.client_for("inspector").await.batch_execute(insert).await.expect("a test");
+    let test = &arrivals(&relay, "/shop", 1).await[0];
+    assert!(test.header("webhook-signature").is_some(), "{test:?}");
+    assert!(test.header("webhook-id").is_some_and(|id| id.starts_with("test_")), "{test:?}");
+}
+
 #[tokio::test]
 async fn rejecting_and_silent_sources_and_stalled_outboxes_are_reported_until_they_recover() {
     let relay = Relay::start(&format!(

@@ -28,7 +28,10 @@ struct Relay {
 
 impl Relay {
     async fn start() -> Self {
-        let db = TestDb::create().await;
+        Self::on(TestDb::create().await).await
+    }
+
+    async fn on(db: TestDb) -> Self {
         let config = ConfigFile::write("sources:\n  task: {verifier: asana}\n  page: {verifier: notion}\n");
         let (name, url) = db.env_for("ingest");
         let launch = Launch::service("hooks-ingest").config(config.path()).env(name, url);
@@ -94,7 +97,7 @@ async fn captured_secret_is_shown_once() {
 async fn captured_secret_is_replaced_once_if_an_operator_allows_it() {
     let relay = Relay::start().await;
     let renew = &["sources", "renew-secret", "task"];
-    assert_says(&relay.ctl(OLD, renew).await, 3, &["`task`"]);
+    assert_says(&relay.ctl(OLD, &["sources", "renew-secret", "other"]).await, 3, &["`other`"]);
     assert_eq!(relay.hand_over(FIRST).await, 204);
     assert_eq!(relay.hand_over(SECOND).await, 401);
     relay.ctl(OLD, renew).await.expect_success();
@@ -119,6 +122,25 @@ async fn captured_secret_is_replaced_once_if_an_operator_allows_it() {
     relay.db.execute(past, &[]).await;
     assert_eq!(relay.hand_over("of-an-attacker").await, 401);
     assert_eq!(relay.signed_by(SECOND, b"{\"n\":5}").await, 200);
+}
+
+#[tokio::test]
+async fn late_first_handshake_is_rejected_until_an_operator_allows_it() {
+    let relay = Relay::start().await;
+    relay.db.execute("update sources set handshake_opened_at = now() - interval '11 minutes'", &[]).await;
+    // Another process does not open the time again.
+    let relay = Relay::on(relay.db).await;
+    assert_eq!(relay.hand_over("of-an-attacker").await, 403);
+    let explained = "select count(*) from rejected_requests where reasons[1] like '%renew-secret task%'";
+    until(TIMEOUT, "the explanation", async || {
+        relay.db.query_one(explained, &[]).await.get::<_, i64>(0) == 1
+    })
+    .await;
+    relay.ctl(OLD, &["sources", "renew-secret", "task"]).await.expect_success();
+    until(TIMEOUT, "the secret to be taken", async || relay.hand_over(FIRST).await == 204).await;
+    assert_eq!(relay.hand_over("of-an-attacker").await, 401);
+    assert_eq!(relay.signed_by(FIRST, b"{}").await, 200);
+    assert_eq!(relay.post("page", &[], br#"{"verification_token":"of-an-attacker"}"#).await.status, 403);
 }
 
 #[tokio::test]

@@ -36,22 +36,30 @@ pub struct Handshake {
 
 /// Queues handshakes to be recorded. Cheap to clone.
 #[derive(Debug, Clone)]
-pub struct HandshakeLog(mpsc::Sender<Handshake>);
+pub struct HandshakeLog {
+    /// These are verified. They have their own queue, so that strangers cannot keep a subscription from being confirmed.
+    to_confirm: mpsc::Sender<Handshake>,
+    others: mpsc::Sender<Handshake>,
+}
 
 impl HandshakeLog {
     pub fn start(pool: Pool, fetch: Arc<dyn Fetch>) -> Self {
-        let (queue, mut waiting) = mpsc::channel(QUEUE_CAPACITY);
-        tokio::spawn(async move {
-            while let Some(handshake) = waiting.recv().await {
-                write(&pool, fetch.as_ref(), handshake).await;
-            }
-        });
-        Self(queue)
+        let start = |pool: Pool, fetch: Arc<dyn Fetch>| {
+            let (queue, mut waiting) = mpsc::channel(QUEUE_CAPACITY);
+            tokio::spawn(async move {
+                while let Some(handshake) = waiting.recv().await {
+                    write(&pool, fetch.as_ref(), handshake).await;
+                }
+            });
+            queue
+        };
+        Self { to_confirm: start(pool.clone(), fetch.clone()), others: start(pool, fetch) }
     }
 
     /// Never waits.
     pub fn enqueue(&self, handshake: Handshake) {
-        let _ = self.0.try_send(handshake);
+        let queue = if handshake.confirm.is_some() { &self.to_confirm } else { &self.others };
+        let _ = queue.try_send(handshake);
     }
 }
 

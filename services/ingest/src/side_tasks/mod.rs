@@ -72,8 +72,8 @@ impl SideTasks {
             source.verifier.required_key(request).filter(|wanted| !keys.is_fresh(wanted, now))
         {
             // Other requests may be waiting for the same key, so the fetch goes on if this one is cut.
-            let (keys, fetch) = (keys.clone(), self.fetch.clone());
-            let _ = tokio::spawn(async move { keys.fill(&wanted, fetch.as_ref(), now).await }).await;
+            let (keys, fetch, sender) = (keys.clone(), self.fetch.clone(), request.remote_addr);
+            let _ = tokio::spawn(async move { keys.fill(&wanted, sender, fetch.as_ref(), now).await }).await;
         }
     }
 
@@ -89,6 +89,12 @@ impl SideTasks {
         if let Some(secret) = &challenge.store_secret {
             match self.vault.store(&source.name, secret).await {
                 Ok(Capture::Stored) => self.sources.use_secret(source, secret.clone()),
+                Ok(Capture::TooLate) => {
+                    let outcome =
+                        HandshakeOutcome::Rejected("the time for a first handshake is over".to_owned());
+                    self.record_handshake(source, challenge, outcome);
+                    return Err(IngestError::LateHandshake(source.name.clone()));
+                }
                 Ok(Capture::AlreadyExists) => {
                     self.record_handshake(
                         source,

@@ -58,6 +58,9 @@ impl SourceRows {
                     connection.run(statement, &[&Value::Array(rows)]).await?;
                 }
             }
+            let waiting: Vec<&str> =
+                names.iter().copied().filter(|name| expects_handshake(&sources, name)).collect();
+            connection.run(store::EXPECT_HANDSHAKES, &[&names, &waiting]).await?;
             connection.run(store::ENSURE_HEADS, &[&names]).await
         };
         write.await.map_err(|error| {
@@ -107,6 +110,12 @@ impl<'a> Changes<'a> {
         }
         changes
     }
+}
+
+/// Whether the source has no configured secret, and its provider sends one.
+fn expects_handshake(sources: &Sources, name: &str) -> bool {
+    matches!(sources.served(name), Some(Served::Ready(source))
+        if source.definition.secrets.is_empty() && source.verifier.stores_secret())
 }
 
 fn rules(source: &ReadySource) -> Value {

@@ -4,10 +4,12 @@
 
 use crate::sources::{CapturedSecret, CurrentSources, ReadySource, Served, Sources};
 use crate::store;
+use hooks_core::captured::HANDSHAKE_WINDOW;
 use hooks_core::db::{FromRow, Pool, StoreError};
 use hooks_core::sealed::{Keyring, Location};
 use hooks_core::{ExposeSecret as _, Secret};
 use hooks_verify::Renewer;
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -17,12 +19,17 @@ use tokio_util::sync::CancellationToken;
 /// How often to load secrets that other processes have captured, and to hand over those that a new subscription needs.
 const REFRESH_INTERVAL: Duration = Duration::from_secs(2);
 
+/// How long handshakes are rejected without a query after one came too late. Anybody can send them.
+const LATE_FOR: Duration = Duration::from_secs(1);
+
 /// Stores secrets. Cheap to clone.
 #[derive(Debug, Clone)]
 pub struct Vault {
     pool: Pool,
     /// Without keys no secret can be stored, and handshakes that carry one are not answered.
     keys: Option<Keyring>,
+    /// When each source last had a handshake that came too late.
+    late_at: Arc<Mutex<BTreeMap<String, Instant>>>,
 }
 
 /// The result of storing a secret.
@@ -31,23 +38,40 @@ pub enum Capture {
     Stored,
     /// The source already has a secret, which stays in use.
     AlreadyExists,
+    /// The source has no secret, and the time for its first handshake is over.
+    TooLate,
+}
+
+#[derive(FromRow)]
+struct Captured {
+    is_stored: bool,
+    is_late: bool,
 }
 
 impl Vault {
     pub fn new(pool: Pool, keys: Option<Keyring>) -> Self {
-        Self { pool, keys }
+        Self { pool, keys, late_at: Arc::default() }
     }
 
-    /// Stores the secret of a source, unless it already has one.
+    /// Stores the secret of a source, if a handshake is allowed now.
     ///
     /// # Errors
     /// It is unknown whether the secret was stored, so the handshake must not be answered.
     pub async fn store(&self, source: &str, secret: &Secret) -> Result<Capture, StoreError> {
         let missing = "HOOKS_SECRET_KEYS is not set; set it to store secrets";
         let keys = self.keys.as_ref().ok_or_else(|| StoreError::Unusable(missing.to_owned()))?;
+        if self.late_at.lock().get(source).is_some_and(|at| at.elapsed() < LATE_FOR) {
+            return Ok(Capture::TooLate);
+        }
         let sealed = keys.seal(secret, Location::captured(source));
-        let stored = self.pool.get().await?.run(store::CAPTURE_SECRET, &[&source, &sealed]).await?;
-        Ok(if stored == 0 { Capture::AlreadyExists } else { Capture::Stored })
+        let window = HANDSHAKE_WINDOW.as_secs_f64();
+        let Captured { is_stored, is_late } =
+            self.pool.get().await?.one(store::CAPTURE_SECRET, &[&source, &sealed, &window]).await?;
+        if is_late {
+            self.late_at.lock().insert(source.to_owned(), Instant::now());
+            return Ok(Capture::TooLate);
+        }
+        Ok(if is_stored { Capture::Stored } else { Capture::AlreadyExists })
     }
 }
 

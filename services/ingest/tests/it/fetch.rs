@@ -22,6 +22,7 @@ use ring::signature::{
 };
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
+use std::net::IpAddr;
 use std::ops::Deref;
 use std::path::Path;
 use std::sync::Arc;
@@ -219,12 +220,12 @@ async fn certificate_is_fetched_once_a_day_and_survives_an_outage() {
     let wanted = verifier.required_key(&sent.request()).expect("a certificate");
     assert!(matches!(&wanted, KeyRequest::Certificate { url } if *url == at(AMAZON, PEM)), "{wanted:?}");
     for hours in [0, 1, 23] {
-        keys.fill(&wanted, &fetch, now + time::Duration::hours(hours)).await;
+        keys.fill(&wanted, None, &fetch, now + time::Duration::hours(hours)).await;
         assert_eq!(verifier.verify(&sent.request(), now).as_str(), "ok");
     }
     assert_eq!(server.requests_to(PEM).len(), 1);
     server.respond(PEM, Script::status(503));
-    keys.fill(&wanted, &fetch, now + time::Duration::hours(25)).await;
+    keys.fill(&wanted, None, &fetch, now + time::Duration::hours(25)).await;
     assert_eq!(server.requests_to(PEM).len(), 2);
     assert_eq!(verifier.verify(&sent.request(), now).as_str(), "ok");
 }
@@ -240,14 +241,94 @@ async fn failed_fetch_is_retried_after_a_minute() {
         server.clear();
         server.respond(PEM, failure);
         for seconds in [0, 30, 59] {
-            keys.fill(&wanted, &fetch, now + time::Duration::seconds(seconds)).await;
+            keys.fill(&wanted, None, &fetch, now + time::Duration::seconds(seconds)).await;
         }
         assert_eq!(server.requests_to(PEM).len(), 1);
         assert_eq!(verifier.verify(&sent.request(), now).as_str(), "config_error");
         server.respond(PEM, Script::status(200).body(signing_certificate()));
-        keys.fill(&wanted, &fetch, now + time::Duration::seconds(61)).await;
+        keys.fill(&wanted, None, &fetch, now + time::Duration::seconds(61)).await;
         assert_eq!(verifier.verify(&sent.request(), now).as_str(), "ok");
     }
+}
+
+/// What the verifier would fetch for a stranger's message that names this certificate.
+fn named_by_stranger(verifier: &Verifier, url: &str) -> Option<KeyRequest> {
+    let sent = message("Notification", &[("SigningCertURL", url)], &[]);
+    verifier.required_key(&sent.request())
+}
+
+#[test]
+fn certificate_is_not_fetched_from_a_bucket_or_for_another_topic() {
+    let verifier = sns(&Arc::new(KeyStore::new()));
+    assert!(named_by_stranger(&verifier, &at(AMAZON, PEM)).is_some());
+    for host in ["sns.s3.amazonaws.com", "sns.s3-us-west-2.amazonaws.com"] {
+        assert!(named_by_stranger(&verifier, &at(host, PEM)).is_none(), "{host}");
+    }
+    let other = message("Notification", &[("TopicArn", "arn:aws:sns:eu-west-1:1:other")], &[]);
+    assert!(verifier.required_key(&other.request()).is_none());
+}
+
+/// Responds to every request with the same certificate, without a network.
+#[derive(Debug)]
+struct Everywhere(String);
+
+impl Fetch for Everywhere {
+    fn fetch(&self, _: FetchRequest) -> hooks_verify::Fetched<'_> {
+        Box::pin(std::future::ready(Ok(self.0.clone().into_bytes())))
+    }
+}
+
+#[tokio::test]
+async fn strangers_cannot_evict_a_certificate_or_prevent_its_refresh() {
+    let (fetch, keys) = (Everywhere(signing_certificate()), Arc::new(KeyStore::new()));
+    let (verifier, sent, now) = (sns(&keys), notification(), OffsetDateTime::now_utc());
+    let genuine = verifier.required_key(&sent.request()).expect("a certificate");
+    keys.fill(&genuine, None, &fetch, now).await;
+    assert_eq!(verifier.verify(&sent.request(), now).as_str(), "ok");
+    let later = now + time::Duration::hours(25);
+    let mut fetched = 0;
+    for number in 0..2000_u32 {
+        let wanted = KeyRequest::Certificate { url: at(AMAZON, &format!("/{number}.pem")) };
+        keys.fill(&wanted, Some(IpAddr::V4((number / 10).into())), &fetch, later).await;
+        fetched += usize::from(keys.is_fresh(&wanted, later));
+    }
+    assert_eq!(fetched, 64 * 8);
+    assert_eq!(verifier.verify(&sent.request(), now).as_str(), "ok");
+    keys.fill(&genuine, None, &fetch, later).await;
+    assert!(keys.is_fresh(&genuine, later));
+}
+
+/// Counts requests and never responds.
+#[derive(Debug, Default)]
+struct Silent(std::sync::atomic::AtomicUsize);
+
+impl Fetch for Silent {
+    fn fetch(&self, _: FetchRequest) -> hooks_verify::Fetched<'_> {
+        self.0.fetch_add(1, std::sync::atomic::Ordering::SeqCst);
+        Box::pin(std::future::pending())
+    }
+}
+
+#[tokio::test]
+async fn stalled_fetches_of_a_stranger_are_few_and_do_not_delay_a_genuine_one() {
+    use futures_util::FutureExt as _;
+    let (silent, keys) = (Silent::default(), Arc::new(KeyStore::new()));
+    let (verifier, sent, now) = (sns(&keys), notification(), OffsetDateTime::now_utc());
+    let invented: Vec<_> =
+        (0..50).map(|n| KeyRequest::Certificate { url: at(AMAZON, &format!("/{n}.pem")) }).collect();
+    let mut stalled = Vec::new();
+    for (wanted, network) in invented.iter().zip(0..) {
+        let sender = IpAddr::from([0x2001, 0xdb8, 1, network, 0, 0, 0, 1_u16]);
+        let mut fill = Box::pin(keys.fill(wanted, Some(sender), &silent, now));
+        let _ = fill.as_mut().now_or_never();
+        stalled.push(fill);
+    }
+    assert_eq!(silent.0.load(std::sync::atomic::Ordering::SeqCst), 8);
+    let genuine = verifier.required_key(&sent.request()).expect("a certificate");
+    let fetch = Everywhere(signing_certificate());
+    assert!(keys.fill(&genuine, Some(IpAddr::from([192, 0, 2, 1_u8])), &fetch, now).now_or_never().is_some());
+    assert_eq!(verifier.verify(&sent.request(), now).as_str(), "ok");
+    drop(stalled);
 }
 
 /// A P-256 key pair, and its public key in the format of Plaid's API.
@@ -298,7 +379,7 @@ async fn plaid_key_is_requested_with_its_id_and_the_account_credentials() {
     };
     assert_eq!(verifier.verify(&sent.request(), now).as_str(), "config_error");
     let wanted = verifier.required_key(&sent.request()).expect("a key");
-    keys.fill(&wanted, &trusting(&server), now).await;
+    keys.fill(&wanted, None, &trusting(&server), now).await;
     assert_eq!(verifier.verify(&sent.request(), now).as_str(), "ok");
     let requests = server.requests_to(path);
     assert_eq!(requests.len(), 1);

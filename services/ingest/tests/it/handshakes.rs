@@ -89,3 +89,20 @@ async fn handshake_is_answered_only_by_its_own_scheme() {
     assert_eq!((response.status, response.text()), (200, String::new()));
     assert_eq!(stage.count("chat").await, 0);
 }
+
+/// In UTF-7, any JSON is one word. This one is `{"a":1}`.
+#[tokio::test]
+async fn event_that_the_handshake_of_x_has_signed_is_rejected() {
+    let stage = Stage::with(&format!("{SOURCES}  x: {{verifier: x_twitter, secret: {SECRET}}}")).await;
+    let word = "+AHsAIgBhACIAOgAxAH0-";
+    let target = format!("/ingest/x?crc_token={}", word.replace('+', "%2B"));
+    let response = get(stage.address, &target, &[]).await.json();
+    let signature = response["response_token"].as_str().expect("a signature");
+    let headers = vec![
+        ("X-Twitter-Webhooks-Signature".to_owned(), signature.to_owned()),
+        ("Content-Type".to_owned(), "application/json; charset=utf-7".to_owned()),
+    ];
+    let forged = stage.post("x", &headers, word.as_bytes()).await;
+    assert_eq!((forged.status, forged.text()), (401, "bad_signature\n".into()));
+    assert_eq!(stage.count("x").await, 0);
+}

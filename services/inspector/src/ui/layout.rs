@@ -246,7 +246,7 @@ fn notice(context: &RequestContext) -> Markup {
             "source_restored" => "Source restored.",
             "secret_saved" => "Secret saved.",
             "ended" => "Signed out.",
-            "renewable" => "The provider can replace the secret within the next ten minutes.",
+            "renewable" => "The provider can send a new secret within the next ten minutes.",
             "deactivated" => "Deactivated. All sessions and tokens have ended.",
             "reactivated" => "Reactivated.",
             "approved" => "Allowed. The command line is signed in now.",

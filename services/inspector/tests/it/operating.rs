@@ -233,14 +233,29 @@ async fn captured_secret_is_reported_but_never_shown() {
 }
 
 #[tokio::test]
+async fn page_says_that_the_time_for_a_first_handshake_has_expired() {
+    let app = TestApp::open().await;
+    let ada = app.user("admin", "ada@example.com", &[]).await;
+    let expire = "insert into sources (name, expects_handshake, handshake_opened_at)
+        values ('alpha', true, now() - interval '11 minutes')
+        on conflict (name) do update set expects_handshake = true, handshake_opened_at = excluded.handshake_opened_at";
+    app.db.execute(expire, &[]).await;
+    let page = app.get(As::Browser(&ada), "/sources/alpha").await.text();
+    assert!(page.contains("handshake expired") && page.contains("/sources/alpha/renew-secret"), "{page}");
+    assert_eq!(app.form(Some(&ada), "/sources/alpha/renew-secret", &[]).await.status, 303);
+    let page = app.get(As::Browser(&ada), "/sources/alpha").await.text();
+    assert!(page.contains("handshake is accepted until") && !page.contains("handshake expired"), "{page}");
+}
+
+#[tokio::test]
 async fn administrator_lets_the_provider_replace_its_secret() {
     let app = TestApp::open().await;
     let ada = app.user("admin", "ada@example.com", &[]).await;
     let path = "/api/sources/alpha/renew-secret";
-    // If the provider has not sent a secret yet, the first one needs no permission.
+    // The source neither has nor expects a secret from a handshake.
     let none = app.call(As::Browser(&ada), "POST", path, Value::Null).await;
     assert_eq!(none.status, 404, "{}", none.text());
-    assert!(none.text().contains("has not sent one yet"), "{}", none.text());
+    assert!(none.text().contains("does not get its secret"), "{}", none.text());
     app.db
         .execute("insert into captured_secrets (source, sealed) values ('alpha', 'sealed-bytes')", &[])
         .await;
@@ -265,7 +280,7 @@ async fn administrator_lets_the_provider_replace_its_secret() {
     let form = app.form(Some(&ada), "/sources/alpha/renew-secret", &[]).await;
     assert_eq!((form.status, form.header("location")), (303, Some("/sources/alpha?done=renewable")));
     let open = app.get(As::Browser(&ada), "/sources/alpha?done=renewable").await.text();
-    assert!(open.contains("accepted until") && open.contains("can replace the secret"), "{open}");
+    assert!(open.contains("accepted until") && open.contains("can send a new secret"), "{open}");
     let audited =
         app.db.query("select actor, subject from audit where action = 'source.renew_secret'", &[]).await;
     let audited: Vec<(String, String)> = audited.iter().map(|row| (row.get(0), row.get(1))).collect();

@@ -10,6 +10,7 @@ use crate::store::{self, FinishedTest, Test};
 use bytes::Bytes;
 use hooks_core::db::{ListenState, Pool, StoreError};
 use hooks_core::event::Event;
+use hooks_core::ids;
 use hooks_core::sealed::Keyring;
 use hooks_core::sources::LiveSources;
 use hooks_outgoing::Label;
@@ -118,11 +119,13 @@ fn test_event(test: &Test) -> Event {
         source: test.subscription.source.clone(),
         sequence: 0,
         received_at: test.requested_at,
-        event_id: test.id.clone(),
+        // Some schemes sign the id, so it must not be that of the row, which the inspector writes (ADR 20).
+        event_id: ids::test_id(OffsetDateTime::now_utc()),
         provider_id: None,
         event_type: Some(TYPE.to_owned()),
         provider_timestamp: None,
         method: "POST".to_owned(),
+        // The provider's secret can be decrypted only for this name.
         target: format!("/ingest/{}", test.subscription.source).into_bytes(),
         headers: vec![(b"Content-Type".to_vec(), b"application/json".to_vec())],
         exact: true,

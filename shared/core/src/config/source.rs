@@ -139,6 +139,7 @@ impl Source {
             skew_window: self.skew_window,
             default_skew: self.default_skew,
             public_url: self.public_url.clone(),
+            public_url_is_editable: self.managed.is_some() && self.public_url.is_some(),
             base_url: config.public_url.clone(),
             verify_token: self.verify_token.clone(),
             allowed_origins: self.allowed_origins.clone(),

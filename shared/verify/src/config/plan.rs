@@ -45,6 +45,13 @@ impl<T> Tree<T> {
         }
     }
 
+    pub(crate) fn leaves_mut(&mut self) -> Vec<&mut T> {
+        match self {
+            Self::FirstOf(leaves) => leaves.iter_mut().collect(),
+            Self::All(parts) | Self::Any(parts) => parts.iter_mut().flat_map(Self::leaves_mut).collect(),
+        }
+    }
+
     /// Converts every leaf before it returns, so that all errors are reported at once. `None` if a leaf is invalid.
     pub(crate) fn convert<U>(&self, leaf: &impl Fn(&T) -> Option<U>) -> Option<Tree<U>> {
         fn every<A, B>(items: &[A], convert: impl Fn(&A) -> Option<B>) -> Option<Vec<B>> {

@@ -28,6 +28,8 @@ pub struct Settings {
     pub default_skew: Option<Duration>,
     /// The source's full URL, as entered at the provider.
     pub public_url: Option<String>,
+    /// Whether somebody who does not know the secret can set `public_url`. [`crate::Renewer::sign`] then does not sign it.
+    pub public_url_is_editable: bool,
     /// The relay's URL. The request's path and query are appended.
     pub base_url: Option<String>,
     /// The token that the provider must send in an echo handshake (Meta).

@@ -1,10 +1,13 @@
 //! Handshakes: requests by which a provider checks an endpoint before it sends events, and their responses.
 
+mod open;
 mod response;
+
+pub(crate) use open::OpenTexts;
 
 use crate::ExposeSecret as _;
 use crate::Secret;
-use crate::config::fields::Fields;
+use crate::config::fields::{Fields, Report};
 use crate::config::settings::Settings;
 use crate::keys::mac::{Hash, MacKey};
 use crate::request::View;
@@ -19,7 +22,9 @@ use subtle::ConstantTimeEq as _;
 pub(crate) struct Challenge {
     when: When,
     pub(crate) signed: bool,
-    accept: Vec<(Selector, Regex)>,
+    accept: Vec<Accept>,
+    /// The key path of `accept`, for errors.
+    accept_key: String,
     /// The query parameter that must equal the source's `verify_token`.
     check: Option<String>,
     pub(crate) needs_no_secret: bool,
@@ -31,6 +36,14 @@ pub(crate) struct Challenge {
     allowed_origins: Vec<String>,
     /// The source's first secret, used as text. Signs responses that prove possession of it.
     key: Option<MacKey>,
+}
+
+/// One entry of `accept`.
+#[derive(Debug)]
+struct Accept {
+    selector: Selector,
+    pattern: Regex,
+    admits_json: bool,
 }
 
 /// The conditions that a request must all meet to be this handshake.
@@ -73,19 +86,14 @@ impl Challenge {
         let signed = table.flag("signed", true);
         let accept = table.entries("accept", "must map selectors to patterns", |selector, pattern| {
             let pattern = pattern.as_str().ok_or("a pattern must be a string")?;
+            let admits_json = open::admits_brace(pattern);
             let pattern = Regex::new(&format!("\\A(?:{pattern})\\z")).map_err(|error| error.to_string())?;
-            Ok((Selector::parse(selector)?, pattern))
+            Ok(Accept { selector: Selector::parse(selector)?, pattern, admits_json })
         });
         let check = check(table);
         let stored = table.text("store_secret").map(|text| Selector::parse(text.trim_matches(['{', '}'])));
         let store_secret = table.valid("store_secret", stored.into_iter()).pop();
         let allow_origin = table.flag("allow_origin", false);
-        if respond.signs() && !signed && accept.is_empty() {
-            table.error(
-                "accept",
-                "an unsigned handshake whose response is an HMAC must restrict what it signs",
-            );
-        }
         if check.is_some() && verify_token.is_none() {
             table.report.warn("verify_token is not set, so the provider's handshake will be rejected");
         }
@@ -95,7 +103,7 @@ impl Challenge {
         let kind = match () {
             () if store_secret.is_some() => "store_secret",
             () if allow_origin => "origin",
-            () if respond.signs() => "hmac",
+            () if respond.signed_values().next().is_some() => "hmac",
             () if respond.echoes() => "echo",
             () => "fixed",
         };
@@ -104,6 +112,7 @@ impl Challenge {
             when,
             signed,
             accept,
+            accept_key: table.key_path("accept"),
             check,
             needs_no_secret: table.flag("needs_no_secret", false),
             store_secret,
@@ -114,6 +123,28 @@ impl Challenge {
             allowed_origins: allowed_origins.to_vec(),
             key,
         })
+    }
+
+    /// The patterns of the texts that this handshake signs for anybody, and an error for each that admits too much.
+    /// Only a signed body proves who chose a value: anybody who has seen a request can repeat it with another query.
+    pub(crate) fn open_texts(&self, signs_body: bool, report: &Report) -> Vec<Regex> {
+        let is_proved = |selector: &Selector| self.signed && signs_body && selector.in_body();
+        let mut patterns = Vec::new();
+        for selector in self.respond.signed_values().filter(|selector| !is_proved(selector)) {
+            match self.accept.iter().find(|accept| accept.selector == *selector) {
+                Some(accept) if !accept.admits_json => patterns.push(accept.pattern.clone()),
+                found => {
+                    let problem = if found.is_some() { "admits JSON objects in" } else { "must restrict" };
+                    let message = format!(
+                        "{problem} `{}`, which this handshake signs for anybody; give it a pattern that cannot \
+                         match `{{`, such as [A-Za-z0-9_-]{{1,100}}",
+                        selector.spelling()
+                    );
+                    report.error(&self.accept_key, message);
+                }
+            }
+        }
+        patterns
     }
 
     pub(crate) fn matches(&self, view: &View<'_>) -> bool {
@@ -129,7 +160,7 @@ impl Challenge {
     }
 
     fn permitted(&self, view: &View<'_>) -> Result<(), Rejection> {
-        for (selector, pattern) in &self.accept {
+        for Accept { selector, pattern, .. } in &self.accept {
             if !pattern.is_match(&selector.get(view)?.unwrap_or_default()) {
                 return Err(Rejection::malformed(format!(
                     "{selector} has a value that this handshake does not accept"

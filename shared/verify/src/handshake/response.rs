@@ -11,7 +11,7 @@ use crate::request::selector::Selector;
 use crate::verdict::Rejection;
 
 /// Longest value that is echoed back, in bytes.
-const MAX_ECHO_BYTES: usize = 2000;
+pub(super) const MAX_ECHO_BYTES: usize = 2000;
 
 /// How placeholders in a response begin. Any other brace is plain text, because responses are often JSON.
 const PLACEHOLDERS: [&str; 6] = ["header:", "query:", "form:", "json:", "hmac_hex:", "hmac_base64:"];
@@ -56,16 +56,18 @@ impl ResponseTemplate {
         Some(Self { status: status.unwrap_or(200), headers, body })
     }
 
-    fn has(&self, wanted: fn(&Part) -> bool) -> bool {
-        self.body.iter().chain(self.headers.iter().flat_map(|(_, parts)| parts)).any(wanted)
+    fn parts(&self) -> impl Iterator<Item = &Part> {
+        self.body.iter().chain(self.headers.iter().flat_map(|(_, parts)| parts))
     }
 
-    pub(crate) fn signs(&self) -> bool {
-        self.has(|part| matches!(part, Part::Mac { .. }))
+    /// The values whose HMAC is in the response.
+    pub(crate) fn signed_values(&self) -> impl Iterator<Item = &Selector> {
+        self.parts()
+            .filter_map(|part| if let Part::Mac { selector, .. } = part { Some(selector) } else { None })
     }
 
     pub(crate) fn echoes(&self) -> bool {
-        self.has(|part| matches!(part, Part::Echo { .. }))
+        self.parts().any(|part| matches!(part, Part::Echo { .. }))
     }
 
     /// The headers and the body. Always sets a content type and forbids sniffing, so that no browser shows an echoed
@@ -120,14 +122,14 @@ fn fill(parts: &[Part], view: &View<'_>, key: Option<&MacKey>, json: bool) -> Re
 /// A value that is safe to send back: present, short, UTF-8 and without control characters.
 pub(crate) fn echo(selector: &Selector, view: &View<'_>) -> Result<String, Rejection> {
     let value = selector.get(view)?.unwrap_or_default().into_owned();
-    String::from_utf8(value)
-        .ok()
-        .filter(|text| {
-            !text.is_empty() && text.len() <= MAX_ECHO_BYTES && !text.chars().any(char::is_control)
-        })
-        .ok_or_else(|| {
-            Rejection::malformed(format!("{selector} has a value that this handshake does not accept"))
-        })
+    String::from_utf8(value).ok().filter(|text| is_echoed(text)).ok_or_else(|| {
+        Rejection::malformed(format!("{selector} has a value that this handshake does not accept"))
+    })
+}
+
+/// Whether a handshake may echo or sign this text, whatever its `accept` says.
+pub(super) fn is_echoed(text: &str) -> bool {
+    !text.is_empty() && text.len() <= MAX_ECHO_BYTES && !text.chars().any(char::is_control)
 }
 
 fn parts(text: &str) -> Result<Vec<Part>, SettingsError> {

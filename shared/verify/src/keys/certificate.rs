@@ -7,6 +7,9 @@ use rustls_pki_types::pem::PemObject as _;
 use time::OffsetDateTime;
 use x509_cert::der::Decode as _;
 
+/// Amazon's names of certificates have 58 characters, and PayPal's 31.
+const MAX_NAME_BYTES: usize = 100;
+
 /// The public key of a certificate, with the certificate's validity period.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Certificate {
@@ -61,13 +64,16 @@ pub(crate) enum Issuer {
 }
 
 impl Issuer {
-    /// The URL, if this provider publishes certificates there.
+    /// The URL, if this provider publishes certificates there. Only a plain name may vary, so that nobody can give one
+    /// certificate many URLs, or call an API on the same host.
     pub(crate) fn certificate_url(self, text: &str) -> Option<String> {
-        let url = self.own_url(text)?;
-        match self {
-            Self::Sns => url.path().ends_with(".pem").then(|| url.to_string()),
-            Self::Paypal => url.path().starts_with("/v1/notifications/certs/").then(|| url.to_string()),
-        }
+        let url = self.own_url(text).filter(|url| url.query().is_none() && url.fragment().is_none())?;
+        let name = match self {
+            Self::Sns => url.path().strip_prefix('/')?.strip_suffix(".pem")?,
+            Self::Paypal => url.path().strip_prefix("/v1/notifications/certs/")?,
+        };
+        let is_plain = name.bytes().all(|b| b.is_ascii_alphanumeric() || matches!(b, b'-' | b'_'));
+        (is_plain && (1..=MAX_NAME_BYTES).contains(&name.len())).then(|| url.to_string())
     }
 
     /// The URL, if it uses https and a host of this provider, without user and port.
@@ -90,9 +96,7 @@ impl Issuer {
                 let region = rest.and_then(|rest| {
                     rest.strip_suffix(".amazonaws.com").or_else(|| rest.strip_suffix(".amazonaws.com.cn"))
                 });
-                region.is_some_and(|region| {
-                    !region.is_empty() && region.bytes().all(|b| b.is_ascii_alphanumeric() || b == b'-')
-                })
+                region.is_some_and(is_aws_region)
             }
             Self::Paypal => matches!(
                 host,
@@ -100,6 +104,17 @@ impl Issuer {
             ),
         }
     }
+}
+
+/// Whether the label is like `eu-west-1` or `us-gov-east-1`. Other labels under `amazonaws.com` name services whose
+/// customers choose the label before it: `sns.s3-us-west-2.amazonaws.com` is the S3 bucket `sns`.
+fn is_aws_region(label: &str) -> bool {
+    let parts: Vec<&str> = label.split('-').collect();
+    let [area, words @ .., number] = parts.as_slice() else { return false };
+    let is_word = |word: &&str| !word.is_empty() && word.bytes().all(|b| b.is_ascii_lowercase());
+    (area.len() == 2 && is_word(area))
+        && ((1..=2).contains(&words.len()) && words.iter().all(is_word))
+        && number.parse::<u8>().is_ok()
 }
 
 #[cfg(test)]
@@ -111,6 +126,7 @@ mod tests {
         let good = [
             (Sns, "https://sns.us-west-2.amazonaws.com/SimpleNotificationService-1.pem"),
             (Sns, "https://sns.cn-north-1.amazonaws.com.cn/a.pem"),
+            (Sns, "https://sns.us-gov-west-1.amazonaws.com/a.pem"),
             (Paypal, "https://api.paypal.com/v1/notifications/certs/CERT-360caa42"),
         ];
         for (issuer, url) in good {
@@ -120,6 +136,18 @@ mod tests {
             (Sns, "http://sns.us-west-2.amazonaws.com/a.pem"),
             (Sns, "https://sns.us-west-2.amazonaws.com.evil.example/a.pem"),
             (Sns, "https://sns.evil.example/.amazonaws.com/a.pem"),
+            (Sns, "https://sns.s3.amazonaws.com/a.pem"),
+            (Sns, "https://sns.s3-us-west-2.amazonaws.com/a.pem"),
+            (Sns, "https://sns.s3-website-us-east-1.amazonaws.com/a.pem"),
+            (Sns, "https://sns.s3-external-1.amazonaws.com/a.pem"),
+            (Sns, "https://sns.s3-accelerate.amazonaws.com/a.pem"),
+            (Sns, "https://sns.compute-1.amazonaws.com/a.pem"),
+            (Sns, "https://sns.us-west-2.amazonaws.com/a.pem?1"),
+            (Sns, "https://sns.us-west-2.amazonaws.com/a.pem#1"),
+            (Sns, "https://sns.us-west-2.amazonaws.com//a.pem"),
+            (Sns, "https://sns.us-west-2.amazonaws.com/%61.pem"),
+            (Paypal, "https://api.paypal.com/v1/notifications/certs/x?1"),
+            (Paypal, "https://api.paypal.com/v1/notifications/certs/..%2f..%2fother"),
             (Sns, "https://sns.a.b.amazonaws.com/a.pem"),
             (Sns, "https://s3.amazonaws.com/sns.us-west-2.amazonaws.com/a.pem"),
             (Sns, "https://sns.us-west-2.amazonaws.com/a.txt"),

@@ -3,6 +3,9 @@
 //! [`crate::Verifier::verify`] never waits for I/O. Before calling it, a service calls
 //! [`crate::Verifier::required_key`] and passes the result to [`KeyStore::fill`], which fetches the key. Without the
 //! key the verdict is `config_error`, and the provider retries.
+//!
+//! Anyone can send a request that names a key. So keys that have verified a request are kept apart from all others, and
+//! each sender may cause only a few fetches of the others.
 
 use super::certificate::Certificate;
 use super::jwk::Jwk;
@@ -12,19 +15,26 @@ use serde_json::{Value, json};
 use std::collections::HashMap;
 use std::fmt;
 use std::future::Future;
+use std::net::IpAddr;
 use std::pin::Pin;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 use time::OffsetDateTime;
 
-/// Time limit for a fetch, and for waiting until another fetch is done.
+/// Time limit for a fetch, and for waiting until another fetch of the same key is done.
 const TIMEOUT: Duration = Duration::from_secs(5);
 /// Keys are fetched again after this time.
 const REFRESH_AFTER: time::Duration = time::Duration::hours(24);
 /// Wait this long after a failed fetch. Requests name the URL to fetch, and anyone can send requests.
 const RETRY_AFTER: time::Duration = time::Duration::minutes(1);
-/// Far more keys than the providers of one relay use.
+/// Far more keys than the providers of one relay use. Applies to proved keys and to the others separately.
 const MAX_KEYS: usize = 100;
+/// How many fetches of unproved keys one sender may cause per minute. A provider needs one for each new key.
+const MAX_FETCHES_PER_SENDER: u32 = 8;
+/// How many senders may cause such fetches per minute.
+const MAX_SENDERS: usize = 64;
+/// One customer of a network commonly gets this many bits of an IPv6 address as a prefix.
+const IPV6_PREFIX_BITS: u32 = 48;
 
 /// A key that must be fetched before a request can be verified. Its host is known to belong to the provider.
 #[derive(Debug, Clone)]
@@ -84,17 +94,29 @@ enum Key {
 
 /// The keys fetched so far. All sources of a process share one store.
 #[derive(Debug, Default)]
-pub struct KeyStore {
-    keys: Mutex<HashMap<String, (Key, OffsetDateTime)>>,
-    fetching: tokio::sync::Mutex<()>,
+pub struct KeyStore(Mutex<State>);
+
+/// Keys by their names, each with the time at which it is fetched again.
+type Keys = HashMap<String, (Key, OffsetDateTime)>;
+
+#[derive(Debug, Default)]
+struct State {
+    /// Keys that have verified a request. No other key ever takes their place.
+    proved: Keys,
+    unproved: Keys,
+    /// A lock for each key that is being fetched.
+    fetching: HashMap<String, Weak<tokio::sync::Mutex<()>>>,
+    /// The fetches of unproved keys that each sender has caused since `counted_since`.
+    fetches: HashMap<Option<IpAddr>, u32>,
+    counted_since: Option<OffsetDateTime>,
 }
 
 impl KeyRequest {
-    /// The key's unique name in the store. Includes the host.
+    /// The key's unique name in the store. Includes the host and the account, whose failures are its own.
     fn name(&self) -> String {
         match self {
             Self::Certificate { url } => url.clone(),
-            Self::PlaidKey { kid, account } => format!("{} {kid}", account.host),
+            Self::PlaidKey { kid, account } => format!("{} {} {kid}", account.host, account.client_id),
         }
     }
 
@@ -126,18 +148,26 @@ impl KeyRequest {
 }
 
 impl KeyStore {
-    /// An empty store. It holds at most 100 keys, and fetches each again after 24 hours.
+    /// An empty store. It holds at most 200 keys, and fetches each again after 24 hours.
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// Fetches a key, unless it is in the store or a fetch has just failed. Never returns an error: if the key is still
-    /// missing, the verdict says so. Each of its two waits ends after five seconds.
-    pub async fn fill(&self, wanted: &KeyRequest, fetch: &dyn Fetch, now: OffsetDateTime) {
+    /// Fetches a key for a request from `sender`, unless it is in the store, a fetch has just failed, or the sender has
+    /// caused too many. Never returns an error: if the key is still missing, the verdict says so. Each of its two waits
+    /// ends after five seconds.
+    pub async fn fill(
+        &self,
+        wanted: &KeyRequest,
+        sender: Option<IpAddr>,
+        fetch: &dyn Fetch,
+        now: OffsetDateTime,
+    ) {
         if self.is_fresh(wanted, now) {
             return;
         }
-        let Ok(_fetching) = tokio::time::timeout(TIMEOUT, self.fetching.lock()).await else { return };
+        let Some(lock) = self.0.lock().fetch_lock(wanted.name(), sender, now) else { return };
+        let Ok(_fetching) = tokio::time::timeout(TIMEOUT, lock.lock()).await else { return };
         if self.is_fresh(wanted, now) {
             return;
         }
@@ -150,43 +180,98 @@ impl KeyStore {
                 (Key::Failed, RETRY_AFTER)
             }
         };
-        self.put(wanted.name(), key, now + keep, now);
+        self.0.lock().put(wanted.name(), key, now + keep);
     }
 
     /// Whether [`Self::fill`] has nothing to do.
     pub fn is_fresh(&self, wanted: &KeyRequest, now: OffsetDateTime) -> bool {
-        self.keys.lock().get(&wanted.name()).is_some_and(|(_, until)| now < *until)
+        self.0.lock().get(&wanted.name()).is_some_and(|(_, until)| now < *until)
     }
 
-    fn put(&self, name: String, key: Key, until: OffsetDateTime, now: OffsetDateTime) {
-        let mut keys = self.keys.lock();
-        if keys.len() >= MAX_KEYS {
-            keys.retain(|_, (key, until)| now < *until && !matches!(key, Key::Failed));
+    /// Records that a key has verified a request. If there is no room, only outdated keys give way.
+    pub(crate) fn keep(&self, wanted: &KeyRequest, now: OffsetDateTime) {
+        let State { proved, unproved, .. } = &mut *self.0.lock();
+        let name = wanted.name();
+        if proved.len() >= MAX_KEYS && unproved.contains_key(&name) {
+            proved.retain(|_, (_, until)| now < *until);
         }
-        if keys.len() >= MAX_KEYS {
-            keys.clear();
+        if proved.len() < MAX_KEYS {
+            proved.extend(unproved.remove_entry(&name));
         }
-        // Keep using an outdated key while the provider cannot be reached.
-        if matches!(key, Key::Failed)
-            && let Some((_, kept)) = keys.get_mut(&name).filter(|(key, _)| !matches!(key, Key::Failed))
-        {
-            *kept = until;
-            return;
-        }
-        keys.insert(name, (key, until));
     }
 
     pub(crate) fn certificate(&self, url: &str) -> Option<Arc<Certificate>> {
-        match &self.keys.lock().get(url)?.0 {
+        match &self.0.lock().get(url)?.0 {
             Key::Certificate(certificate) => Some(certificate.clone()),
             Key::Jwk(_) | Key::Failed => None,
         }
     }
 
     pub(crate) fn jwk(&self, wanted: &KeyRequest) -> Option<Arc<Jwk>> {
-        match &self.keys.lock().get(&wanted.name())?.0 {
+        match &self.0.lock().get(&wanted.name())?.0 {
             Key::Jwk(key) => Some(key.clone()),
             Key::Certificate(_) | Key::Failed => None,
         }
+    }
+}
+
+impl State {
+    fn get(&self, name: &str) -> Option<&(Key, OffsetDateTime)> {
+        self.proved.get(name).or_else(|| self.unproved.get(name))
+    }
+
+    /// The lock that all requests for this key share. `None` if the sender may not start a fetch.
+    fn fetch_lock(
+        &mut self,
+        name: String,
+        sender: Option<IpAddr>,
+        now: OffsetDateTime,
+    ) -> Option<Arc<tokio::sync::Mutex<()>>> {
+        if let Some(lock) = self.fetching.get(&name).and_then(Weak::upgrade) {
+            return Some(lock);
+        }
+        if !self.proved.contains_key(&name) && !self.count_fetch(sender, now) {
+            return None;
+        }
+        let lock = Arc::default();
+        self.fetching.retain(|_, lock| lock.strong_count() > 0);
+        self.fetching.insert(name, Arc::downgrade(&lock));
+        Some(lock)
+    }
+
+    /// Counts a fetch of an unproved key. Returns false if it exceeds a limit.
+    fn count_fetch(&mut self, sender: Option<IpAddr>, now: OffsetDateTime) -> bool {
+        if self.counted_since.is_none_or(|since| (now - since).abs() >= time::Duration::MINUTE) {
+            self.counted_since = Some(now);
+            self.fetches.clear();
+        }
+        let sender = sender.map(|address| match address.to_canonical() {
+            IpAddr::V6(address) => IpAddr::V6((address.to_bits() & !(u128::MAX >> IPV6_PREFIX_BITS)).into()),
+            address @ IpAddr::V4(_) => address,
+        });
+        if self.fetches.len() >= MAX_SENDERS && !self.fetches.contains_key(&sender) {
+            return false;
+        }
+        let count = self.fetches.entry(sender).or_default();
+        *count = count.saturating_add(1);
+        *count <= MAX_FETCHES_PER_SENDER
+    }
+
+    fn put(&mut self, name: String, key: Key, until: OffsetDateTime) {
+        if let Some(known) = self.proved.get_mut(&name).or(self.unproved.get_mut(&name)) {
+            // Keep using an outdated key while the provider cannot be reached.
+            if !matches!(key, Key::Failed) {
+                known.0 = key;
+            }
+            known.1 = until;
+            return;
+        }
+        if self.unproved.len() >= MAX_KEYS {
+            let first_due = self.unproved.iter().min_by_key(|(_, (_, until))| *until);
+            if let Some(name) = first_due.map(|(name, _)| name.clone()) {
+                self.unproved.remove(&name);
+            }
+        }
+        self.unproved.insert(name, (key, until));
     }
 }

@@ -4,6 +4,7 @@ use super::renewable::{NotRenewable, Renewed};
 use super::timestamp::{Limits, Unit};
 use crate::config::fields::Fields;
 use crate::config::settings::Settings;
+use crate::handshake::OpenTexts;
 use crate::keys::spec::KeySpec;
 use crate::keys::store::KeyRequest;
 use crate::message::{Message, Signed};
@@ -12,6 +13,7 @@ use crate::request::address::Address;
 use crate::request::selector::Selector;
 use crate::verdict::{Rejection, Verdict};
 use crate::{Secret, SettingsError, SignError};
+use regex::bytes::Regex;
 use std::fmt;
 use time::{Duration, OffsetDateTime};
 use zeroize::Zeroizing;
@@ -35,6 +37,15 @@ pub(crate) trait Check: fmt::Debug + Send + Sync {
     /// The kind of the handshake that is built into this type.
     fn handshake(&self) -> Option<&'static str> {
         None
+    }
+    /// The pattern of the texts that the handshake built into this type signs for anybody.
+    fn open_text(&self) -> Option<Regex> {
+        None
+    }
+    /// Whether a text that the request's signature may cover is one of `open`. Every type that compares an HMAC must
+    /// implement this, unless no handshake can sign its texts.
+    fn signs_any_of(&self, _open: &OpenTexts, _view: &View<'_>) -> bool {
+        false
     }
     /// The key that must be fetched before this request can be verified.
     fn required_key(&self, _view: &View<'_>) -> Option<KeyRequest> {

@@ -3,6 +3,7 @@
 use super::check::{Check, Context, Coverage, SignsUrl, TimeFrom};
 use super::renewable::NotRenewable;
 use super::timestamp::Unit;
+use crate::handshake::OpenTexts;
 use crate::keys::encoding::Encoding;
 use crate::keys::jwk::Jwk;
 use crate::keys::mac::{Hash, MacKey};
@@ -269,7 +270,17 @@ impl Check for Jws {
         if !self.body_matches(&token, view) {
             return Err(Rejection::bad_signature("the digest in the token does not match the body"));
         }
+        if let (Some(wanted), JwsKeys::Es256 { store: Some(store), .. }) =
+            (self.wanted_key(&token), &self.keys)
+        {
+            store.keep(&wanted, now);
+        }
         Ok(time)
+    }
+
+    fn signs_any_of(&self, open: &OpenTexts, view: &View<'_>) -> bool {
+        matches!(self.keys, JwsKeys::Hs256(_))
+            && self.token(view).is_ok_and(|token| open.contains(|sink| sink(&token.signing_input)))
     }
 
     fn sign(&self, message: &Message<'_>, changes: &mut Signed) -> Result<(), SignError> {

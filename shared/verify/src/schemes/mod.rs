@@ -14,7 +14,7 @@ pub(crate) mod transform;
 
 use crate::config::fields::Fields;
 use crate::config::settings::Settings;
-use crate::handshake::{self, Challenge};
+use crate::handshake::{self, Challenge, OpenTexts};
 use crate::message::{Message, Signed};
 use crate::request::address::Address;
 use crate::request::selector::{self, Selector};
@@ -42,6 +42,8 @@ pub(crate) struct Scheme {
     /// `None` if the scheme signs no time.
     pub(crate) renewal: Option<Result<Renewable, NotRenewable>>,
     challenges: Vec<Challenge>,
+    /// What the handshakes of this table sign for anybody. A verifier adds those of its other tables.
+    pub(crate) open_texts: OpenTexts,
     id: Vec<Selector>,
     id_join: Vec<Selector>,
     id_with_event_type: bool,
@@ -78,6 +80,10 @@ impl Scheme {
         if secrets.is_empty() && awaits_secret {
             fields.report.warn("no secret yet: the source waits for the provider's handshake");
         }
+        let signs_body = check.as_ref().is_none_or(|check| check.coverage().exposed.is_none());
+        let open_texts = challenges.iter().flat_map(|rule| rule.open_texts(signs_body, fields.report));
+        let open_texts =
+            OpenTexts(open_texts.chain(check.as_ref().and_then(|check| check.open_text())).collect());
         let scheme = check.map(|check| Self {
             only_if: only_if(&fields),
             renewal: check.coverage().time.then(|| {
@@ -89,6 +95,7 @@ impl Scheme {
             check,
             limits: time.limits,
             challenges,
+            open_texts,
             id: id.clone(),
             id_join: fields.parsed("id_join", Selector::parse),
             id_with_event_type: fields.flag("id_with_event_type", false),
@@ -108,6 +115,10 @@ impl Scheme {
 
     pub(crate) fn renewable(&self) -> Option<Renewable> {
         self.renewal?.ok()
+    }
+
+    pub(crate) fn stores_secret(&self) -> bool {
+        self.challenges.iter().any(|rule| rule.store_secret.is_some())
     }
 
     pub(crate) fn applies(&self, view: &View<'_>) -> Result<bool, Rejection> {
@@ -154,15 +165,26 @@ impl Scheme {
 
     fn genuine(&self, view: &View<'_>, now: OffsetDateTime) -> Result<Option<OffsetDateTime>, Rejection> {
         let proved = self.check.prove(view, now).map_err(|rejection| self.explain_missing_secret(rejection));
-        let Some(signed_at) = proved? else { return Ok(None) };
+        let signed_at = proved?;
+        if self.signs_open_text(view) {
+            return Err(Rejection::bad_signature(
+                "the signature proves nothing, because a handshake of this source signs the same text for anybody",
+            ));
+        }
+        let Some(signed_at) = signed_at else { return Ok(None) };
         self.limits.check(signed_at, now)?;
         // Without time limits the time may be too far away to be stored. The event then has none.
         Ok(timestamp::storable(signed_at))
     }
 
+    /// Whether anybody could have obtained the request's signature from a handshake.
+    pub(crate) fn signs_open_text(&self, view: &View<'_>) -> bool {
+        !self.open_texts.0.is_empty() && self.check.signs_any_of(&self.open_texts, view)
+    }
+
     /// Without a secret no signature can match. Explains that the source waits for the provider to send it.
     fn explain_missing_secret(&self, rejection: Rejection) -> Rejection {
-        let waits = !self.has_secret && self.challenges.iter().any(|rule| rule.store_secret.is_some());
+        let waits = !self.has_secret && self.stores_secret();
         if !waits || rejection.reason != Reason::BadSignature {
             return rejection;
         }

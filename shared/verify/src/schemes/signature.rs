@@ -7,6 +7,7 @@ use super::template::{Fill, Piece, Template};
 use super::timestamp::Unit;
 use crate::SignError;
 use crate::config::fields::Fields;
+use crate::handshake::OpenTexts;
 use crate::keys::algorithm::{Algorithm, equal};
 use crate::keys::encoding::Encoding;
 use crate::keys::mac::Sink;
@@ -291,6 +292,13 @@ impl Check for SignatureCheck {
         Err(self
             .missing_signed_header(view)
             .unwrap_or_else(|| Rejection::bad_signature("the signature does not match the secret")))
+    }
+
+    fn signs_any_of(&self, open: &OpenTexts, view: &View<'_>) -> bool {
+        let Ok(SignatureInput { fill, .. }) = self.read(view) else { return false };
+        let is_hmac = |template: &&Template| self.algorithm.is_shared() && !template.contains(&Piece::Secret);
+        let is_open = |template: &Template| open.contains(|sink| drop(template.feed(&fill, b"", sink)));
+        self.templates.iter().filter(is_hmac).any(is_open)
     }
 
     fn sign(&self, message: &Message<'_>, changes: &mut Signed) -> Result<(), SignError> {

@@ -1,8 +1,13 @@
 //! Handshakes, and requests that they reject.
 
 use crate::Secret;
+use crate::keys::mac::{Hash, MacKey};
 use crate::request::recorded::OwnedRequest;
-use crate::{ChallengeResponse, ExposeSecret as _, Message, Reason, Settings, Signer, Verdict, Verifier};
+use crate::{
+    ChallengeResponse, ExposeSecret as _, Message, Reason, Renewer, Settings, Signer, Verdict, Verifier,
+};
+use base64::Engine as _;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use serde_json::{Value, json};
 use time::OffsetDateTime;
 use time::macros::datetime;
@@ -270,6 +275,75 @@ fn unsigned_hmac_handshake_must_restrict_its_input() {
     });
     let errors = Verifier::compile(&settings(scheme, &["secret"])).unwrap_err();
     assert_eq!(errors[0].key, "verifier.challenge[0].accept");
+}
+
+fn custom(signed: bool, accept: &Value) -> Value {
+    json!({
+        "type": "hmac", "signature": "header:X-Sig", "signed": "{body}",
+        "challenge": [{
+            "when": {"query": "ask"}, "signed": signed, "accept": accept,
+            "respond": {"body": "{hmac_hex:query:ask}"},
+        }],
+    })
+}
+
+/// A signature of the body does not cover the query, so a signed handshake is no better.
+#[test]
+fn accept_must_keep_json_objects_out_of_the_signed_value() {
+    let patterns = [".+", r"\S{1,50}", "[^:]+", r#"\{"id":\d+\}"#, "[ -~]+", "a)|(?:b"];
+    let wrong = patterns.map(|pattern| json!({"query:ask": pattern}));
+    for accept in wrong.iter().chain([&json!({"query:other": "[a-z]+"})]) {
+        for signed in [false, true] {
+            let errors = Verifier::compile(&settings(custom(signed, accept), &["secret"])).unwrap_err();
+            assert_eq!(errors[0].key, "verifier.challenge[0].accept", "{accept}");
+        }
+    }
+    assert!(
+        Verifier::compile(&settings(custom(false, &json!({"query:ask": r"\w{1,50}"})), &["secret"])).is_ok()
+    );
+}
+
+/// The hex HMAC that the handshake of [`custom`] returns.
+fn obtained(settings: &Settings, text: &str) -> String {
+    String::from_utf8(response(settings, &request("GET", &format!("/in?ask={text}"), &[], "")).body).unwrap()
+}
+
+fn assert_proves_nothing(settings: &Settings, forged: &OwnedRequest) {
+    let Verdict::Rejected(rejection) = verdict(settings, forged) else { panic!("{forged:?} is accepted") };
+    assert!(rejection.detail.contains("proves nothing"), "{rejection:?}");
+}
+
+#[test]
+fn no_verifier_of_a_source_accepts_what_its_handshake_has_signed() {
+    let own = custom(false, &json!({"query:ask": "[A-Za-z0-9._-]+"}));
+    let jws = json!({"type": "jws", "algorithm": "HS256", "signature": "header:X-Token"});
+    let settings = settings(json!([own, "stripe", jws]), &["secret"]);
+    let header = format!("X-Sig: {}", obtained(&settings, "word"));
+    assert_proves_nothing(&settings, &request("POST", "/in", &[&header], "word"));
+    let header = format!("Stripe-Signature: t=1700000000,v1={}", obtained(&settings, "1700000000.word"));
+    assert_proves_nothing(&settings, &request("POST", "/in", &[&header], "word"));
+    // `{"alg":"HS256"}` and `{}`.
+    let input = "eyJhbGciOiJIUzI1NiJ9.e30";
+    let signature = URL_SAFE_NO_PAD.encode(hex::decode(obtained(&settings, input)).unwrap());
+    assert_proves_nothing(
+        &settings,
+        &request("POST", "/in", &[&format!("X-Token: {input}.{signature}")], "{}"),
+    );
+}
+
+/// A process that does not have the handshake yet could have stored such an event.
+#[test]
+fn signature_from_a_handshake_is_not_renewed() {
+    let settings =
+        settings(json!([custom(false, &json!({"query:ask": "[a-z0-9.]+"})), "stripe"]), &["secret"]);
+    let id = Verifier::compile(&settings).unwrap().verifier.renewals()[0].unwrap().id;
+    let renewer = Renewer::read(&Renewer::export(&settings).unwrap());
+    let is_renewed = |body: &str| {
+        let digest = MacKey::new(Hash::Sha256, b"secret").digest(format!("1700000000.{body}").as_bytes());
+        let header = format!("Stripe-Signature: t=1700000000,v1={}", hex::encode(digest));
+        renewer.renew(id, &request("POST", "/in", &[&header], body).request(), NOW).is_some()
+    };
+    assert!(is_renewed("{}") && !is_renewed("word"));
 }
 
 #[test]

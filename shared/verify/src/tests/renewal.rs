@@ -127,3 +127,17 @@ fn signed_url_belongs_to_the_scheme() {
     let moved = Settings { base_url: Some("https://other.example".into()), ..settings };
     assert_eq!(renewed(&moved, scheme, &request), None);
 }
+
+#[test]
+fn url_that_can_be_edited_without_the_secret_is_not_signed() {
+    let signs = |signed: &str, public_url_is_editable: bool| {
+        let scheme = json!({"type": "hmac", "signature": "header:X-Sig", "signed": signed, "timestamp": {"from": "header:X-Time"}});
+        let public_url = Some("https://a.example/chosen".to_owned());
+        let settings = Settings { public_url, public_url_is_editable, ..with(scheme, &["secret"]) };
+        let message =
+            Message { method: "POST", url: "/in", body: b"{}", id: "1", event_type: None, now: THEN };
+        Renewer::read(&Renewer::export(&settings).expect("renewable")).sign(&message).is_ok()
+    };
+    assert!(!signs("{url}{body}{timestamp}", true) && !signs("{path}{body}{timestamp}", true));
+    assert!(signs("{url}{body}{timestamp}", false) && signs("{body}{timestamp}", true));
+}

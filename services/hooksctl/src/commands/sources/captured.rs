@@ -20,20 +20,20 @@ pub struct SourceArg {
     source: String,
 }
 
-/// Allows the next handshake to replace the secret.
+/// Allows the next handshake to set or replace the secret.
 pub async fn renew(global: &Global, SourceArg { source }: &SourceArg) -> Result<()> {
     let connection = connection().await?;
     let until = captured::renew(&connection, &Actor::named("hooksctl sources renew-secret"), source)
         .await
         .map_err(database::failed)?
-        .ok_or_else(|| none_captured(source))?;
+        .ok_or_else(|| no_handshake(source))?;
     let until = rfc3339(until);
     if global.json {
         return line(&json!({"source": source, "renewable_until": until}).to_string());
     }
     note(&format!(
-        "the next handshake of {source} replaces its secret, until {until}; ingest knows within five seconds. \
-         Until it comes the present secret stays in force"
+        "the next handshake of {source} sets its secret, until {until}; ingest knows within five seconds. \
+         A current secret stays valid until then"
     ));
     Ok(())
 }
@@ -75,8 +75,16 @@ pub async fn connection() -> Result<Connection> {
 
 fn none_captured(source: &str) -> CommandError {
     CommandError::not_found(format!(
-        "no provider has handed over a secret for `{source}`: where its scheme does that, the first handshake needs \
-         no leave; change any other secret with `hooksctl sources set-secret` or in hooks.yaml"
+        "no provider has handed over a secret for `{source}`: if its scheme does that, allow the handshake with \
+         `hooksctl sources renew-secret {source}`; change any other secret with `hooksctl sources set-secret` or in \
+         hooks.yaml"
+    ))
+}
+
+fn no_handshake(source: &str) -> CommandError {
+    CommandError::not_found(format!(
+        "ingest knows no source `{source}` that gets its secret in a handshake; change any other secret with \
+         `hooksctl sources set-secret` or in hooks.yaml"
     ))
 }
 

@@ -33,7 +33,8 @@ pub enum Command {
     Recover(recover::RecoverArgs),
     /// Accept a new secret from the provider within ten minutes
     ///
-    /// For providers that send their secret in a handshake, such as Asana and Notion.
+    /// For providers that send their secret in a handshake, such as Asana and Notion. A new source accepts it
+    /// for ten minutes; this command opens that time again.
     ///
     /// Talks to the database.
     RenewSecret(captured::SourceArg),

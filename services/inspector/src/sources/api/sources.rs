@@ -166,7 +166,7 @@ pub async fn show(context: RequestContext) -> Result<Json<SourceDetail>, Error> 
     Ok(Json(SourceDetail { source, handshakes, rate: rates(&taken) }))
 }
 
-/// Lets the provider replace its secret for a while.
+/// Lets the provider set or replace its secret for a while.
 pub async fn open_renewal(context: &RequestContext) -> Result<OffsetDateTime, Error> {
     let source = context.param("source");
     if source.contains('\0') {
@@ -174,7 +174,7 @@ pub async fn open_renewal(context: &RequestContext) -> Result<OffsetDateTime, Er
     }
     let db = context.connection().await?;
     let until = captured::renew(&db, &context.actor(), source).await?;
-    until.ok_or(Error::NotFound("secret: the provider of this source has not sent one yet"))
+    until.ok_or(Error::NotFound("handshake: this source does not get its secret in one"))
 }
 
 pub async fn renew_secret(context: RequestContext) -> Result<Json<SecretRenewal>, Error> {

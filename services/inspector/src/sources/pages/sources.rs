@@ -114,6 +114,7 @@ pub async fn show(context: RequestContext) -> Result<Response, Error> {
     let today = rejected_today(&context).await?.into_iter().find(|recent| recent.source == name);
     let db = context.connection().await?;
     let captured = store::sources::captured(&db, &name).await?;
+    let handshake_until = store::sources::first_handshake_until(&db, &name).await?;
     let rejected = match context.caller.is_admin() {
         true => Some(store::rejected::list(&db, Some(&name), None).await?),
         false => None,
@@ -125,7 +126,7 @@ pub async fn show(context: RequestContext) -> Result<Response, Error> {
     drop(db);
     let here = format!("/sources/{}", encode(&name));
     let content = html! {
-        (findings(&context, &found.source, today.as_ref()))
+        (findings(&context, &found.source, today.as_ref(), handshake_until))
         @if name != SYSTEM_SOURCE && found.source.status != SourceStatus::Deleted {
             (address(&context, &found.source))
         }
@@ -181,13 +182,19 @@ fn management(source: &Source) -> Markup {
 }
 
 /// Whether the source receives events, and what is wrong if it does not.
-fn findings(context: &RequestContext, source: &Source, today: Option<&Recent>) -> Markup {
+fn findings(
+    context: &RequestContext,
+    source: &Source,
+    today: Option<&Recent>,
+    handshake_until: Option<OffsetDateTime>,
+) -> Markup {
     let tone = if source.last_sequence > 0 { Tone::Good } else { Tone::Idle };
     html! { ul.findings {
         @if let Some((tone, words)) = source_status::problem(source) {
             (finding(tone, words, source_status::remedies(context, source)))
         }
         @if source.status == SourceStatus::Deleted { (removal::deleted_finding(context, source)) }
+        @else if let Some(until) = handshake_until { (first_handshake(context, &source.name, until)) }
         @if source.paused {
             (finding(
                 Tone::Idle,
@@ -281,7 +288,9 @@ fn handshake(context: &RequestContext, found: &SourceDetail, captured: Option<&C
                     None => "rejected: only the first one is accepted",
                 } }
             }
-            @if renewable.is_none() && context.caller.is_admin() { (renewal(context, &found.source.name)) }
+            @if renewable.is_none() && context.caller.is_admin() {
+                div.buttons { (renewal(context, &found.source.name)) }
+            }
         } }
         div.card.scroll { table.rows {
             thead { tr { th { "Time" } th { "Kind" } th { "Result" } } }
@@ -297,11 +306,27 @@ fn handshake(context: &RequestContext, found: &SourceDetail, captured: Option<&C
     }
 }
 
+/// Whether the provider can still send the first secret.
+fn first_handshake(context: &RequestContext, source: &str, until: OffsetDateTime) -> Markup {
+    if until > OffsetDateTime::now_utc() {
+        return finding(
+            Tone::Idle,
+            html! { "The provider's handshake is accepted until " (full(until)) "." },
+            html! {},
+        );
+    }
+    let words = html! {
+        "The time for the provider's handshake expired at " (full(until)) ". An administrator can open it again here \
+            or with " code { "hooksctl sources renew-secret " (source) } "."
+    };
+    finding(Tone::Warning, words, html! { @if context.caller.is_admin() { (renewal(context, source)) } })
+}
+
 fn renewal(context: &RequestContext, source: &str) -> Markup {
     let path = format!("/sources/{}/renew-secret", encode(source));
     let question = "Accept a new secret for ten minutes? Anybody who sends a handshake in that time can \
-        set it. The current secret stays valid until then.";
-    html! { div.buttons { (button(context, &path, "Accept a new secret", "", Some(question))) } }
+        set it. A current secret stays valid until then.";
+    button(context, &path, "Accept a new secret", "", Some(question))
 }
 
 pub async fn renew_secret(context: RequestContext) -> Result<Response, Error> {

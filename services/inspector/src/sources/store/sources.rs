@@ -1,6 +1,7 @@
 //! Sources in the log, their handshakes and secrets received from providers.
 
 use hooks_api::sources::Handshake;
+use hooks_core::captured::HANDSHAKE_WINDOW;
 use hooks_core::day::Day;
 use hooks_core::db::{Connection, FromRow, StoreError};
 use hooks_verify::Locations;
@@ -18,6 +19,11 @@ hooks_core::statements! {
     HANDSHAKES = "select at, kind, outcome from hooks_relay.handshakes where source = $1 order by id desc limit 20";
     /// When the provider of source $1 sent its secret in a handshake, and until when it may replace it.
     CAPTURED = "select captured_at, renewable_until from hooks_relay.captured_secrets where source = $1";
+    /// Since when source $1 accepts a first handshake, if it still waits for one.
+    HANDSHAKE_OPENED =
+        "select handshake_opened_at from hooks_relay.sources
+         where name = $1 and expects_handshake
+             and not exists (select from hooks_relay.captured_secrets where source = $1)";
     LOCATIONS = "select name, credentials, scheme_headers from hooks_relay.sources";
     SOURCE_LOCATIONS = "select credentials, scheme_headers from hooks_relay.sources where name = $1";
     /// Failing outboxes ($1 are the configured ones) and recoveries. Old recoveries are no longer configured.
@@ -87,6 +93,15 @@ pub struct Captured {
 /// Information about the secret that a source's provider sent.
 pub async fn captured(db: &Connection, source: &str) -> Result<Option<Captured>, StoreError> {
     Ok(db.find(CAPTURED, &[&source]).await?)
+}
+
+/// Until when the source accepts its first handshake. None if it does not wait for one.
+pub async fn first_handshake_until(
+    db: &Connection,
+    source: &str,
+) -> Result<Option<OffsetDateTime>, StoreError> {
+    let Some(row) = db.row(HANDSHAKE_OPENED, &[&source]).await? else { return Ok(None) };
+    Ok(Some(row.try_get::<_, OffsetDateTime>("handshake_opened_at")? + HANDSHAKE_WINDOW))
 }
 
 /// Why ingest cannot move the events of an outbox, or recover those of a source.

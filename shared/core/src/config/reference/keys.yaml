@@ -871,7 +871,9 @@ sections:
       signed: {type: literal_boolean, default: true, about: Whether the request must pass verification first.}
       accept:
         type: mapping
-        about: Locations and the regular expressions that their values must match. Required if an unsigned handshake returns an HMAC.
+        about: >-
+          Locations and the regular expressions that their values must match. Required for each value whose HMAC the
+          response contains, unless it is in a signed body. Such a pattern must not admit `{`.
       check: {type: check, about: Compares a query parameter with `verify_token`.}
       store_secret: {type: string, about: The location of a secret that the provider sends. Ingest stores it encrypted.}
       needs_no_secret:

@@ -1,6 +1,7 @@
 //! Adyen payments: each item in the body has an HMAC of eight of its fields.
 
 use crate::SignError;
+use crate::handshake::OpenTexts;
 use crate::keys::algorithm::any_mac;
 use crate::keys::encoding::Encoding;
 use crate::keys::mac::{Hash, MacKey};
@@ -81,6 +82,11 @@ impl Check for Adyen {
         let all = items.into_iter().fold(Choice::from(1), |all, item| all & self.item_matches(item));
         Rejection::check(all.into(), "an item's signature does not match")?;
         Ok(None)
+    }
+
+    fn signs_any_of(&self, open: &OpenTexts, view: &View<'_>) -> bool {
+        let items = view.json().map(items).unwrap_or_default();
+        items.into_iter().any(|item| open.contains(|sink| sink(signed_text(item).as_bytes())))
     }
 
     fn sign(&self, message: &Message<'_>, changes: &mut Signed) -> Result<(), SignError> {

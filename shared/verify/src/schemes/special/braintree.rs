@@ -1,5 +1,6 @@
 //! Braintree: a form with a payload and a list of `public key|digest` pairs, one for each key pair of the account.
 
+use crate::handshake::OpenTexts;
 use crate::keys::algorithm::any_mac;
 use crate::keys::encoding::Encoding;
 use crate::keys::mac::{Hash, MacKey};
@@ -9,16 +10,21 @@ use crate::request::View;
 use crate::schemes::check::{Check, Context, Coverage};
 use crate::verdict::{ChallengeResponse, Rejection, Verdict};
 use crate::{ExposeSecret as _, SignError};
+use regex::bytes::Regex;
 use time::{Duration, OffsetDateTime};
 
 const SIGNATURE: &str = "bt_signature";
 const PAYLOAD: &str = "bt_payload";
 const CHALLENGE: &str = "bt_challenge";
+/// The challenge that Braintree sends when a webhook is set up. Nothing else may be signed: notifications use the same
+/// digest, so anyone could obtain a valid signature.
+const CHALLENGE_PATTERN: &str = r"\A[0-9a-f]{20,32}\z";
 
 #[derive(Debug)]
 struct Braintree {
     public_key: String,
     keys: Vec<MacKey>,
+    challenge: Regex,
 }
 
 pub(super) fn compile(context: &Context<'_>) -> Option<Box<dyn Check>> {
@@ -33,13 +39,11 @@ pub(super) fn compile(context: &Context<'_>) -> Option<Box<dyn Check>> {
             secret.strip_prefix(public_key.as_bytes()).and_then(|rest| rest.strip_prefix(b"|"));
         Ok(MacKey::new(Hash::Sha1, &Hash::Sha1.digest(after_public.unwrap_or(&secret))))
     });
-    Some(Box::new(Braintree { public_key: public_key.to_owned(), keys }))
-}
-
-/// Whether the text looks like the challenge that Braintree sends when a webhook is set up. Nothing else may be signed:
-/// notifications use the same digest, so anyone could obtain a valid signature.
-fn is_challenge(text: &[u8]) -> bool {
-    (20..=32).contains(&text.len()) && text.iter().all(|b| matches!(b, b'0'..=b'9' | b'a'..=b'f'))
+    Some(Box::new(Braintree {
+        public_key: public_key.to_owned(),
+        keys,
+        challenge: Regex::new(CHALLENGE_PATTERN).ok()?,
+    }))
 }
 
 impl Braintree {
@@ -68,6 +72,14 @@ impl Check for Braintree {
         Some("hmac")
     }
 
+    fn open_text(&self) -> Option<Regex> {
+        Some(self.challenge.clone())
+    }
+
+    fn signs_any_of(&self, open: &OpenTexts, view: &View<'_>) -> bool {
+        matches!(view.form_value(PAYLOAD), Ok(Some(payload)) if open.contains(|sink| sink(&payload)))
+    }
+
     fn challenge(&self, view: &View<'_>) -> Option<Verdict> {
         if view.request.method != "GET" {
             return None;
@@ -77,7 +89,7 @@ impl Check for Braintree {
             (Err(rejection), _) => return Some(Verdict::Rejected(rejection.with_handshake("hmac"))),
             (_, None) => return None,
         };
-        if !is_challenge(&text) {
+        if !self.challenge.is_match(&text) {
             let rejection =
                 Rejection::malformed(format!("query parameter {CHALLENGE} is not 20 to 32 hex digits"));
             return Some(Verdict::Rejected(rejection.with_handshake("hmac")));
@@ -104,7 +116,7 @@ impl Check for Braintree {
         };
         let (pairs, payload) = (required(SIGNATURE)?, required(PAYLOAD)?);
         let is_base64 = |b: &u8| b.is_ascii_alphanumeric() || matches!(b, b'+' | b'/' | b'=' | b'\n');
-        if !payload.iter().all(is_base64) || is_challenge(&payload) {
+        if !payload.iter().all(is_base64) {
             return Err(Rejection::bad_signature(format!(
                 "form field {PAYLOAD} is not base64 of a notification"
             )));

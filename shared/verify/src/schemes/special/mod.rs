@@ -18,6 +18,7 @@ use crate::keys::certificate::Certificate;
 use crate::keys::store::{KeyRequest, KeyStore};
 use crate::verdict::{Reason, Rejection};
 use std::sync::Arc;
+use time::OffsetDateTime;
 
 pub(crate) fn compile(kind: &str, context: &Context<'_>) -> Option<Box<dyn Check>> {
     match kind {
@@ -55,6 +56,13 @@ impl Certificates {
 
     fn required_key(&self, url: String) -> Option<KeyRequest> {
         self.pinned.is_none().then_some(KeyRequest::Certificate { url })
+    }
+
+    /// Call this when the certificate has verified a request that is meant for the source.
+    fn keep(&self, url: String, now: OffsetDateTime) {
+        if let Some((store, wanted)) = self.store.as_ref().zip(self.required_key(url)) {
+            store.keep(&wanted, now);
+        }
     }
 
     fn get(&self, url: &str) -> Result<Arc<Certificate>, Rejection> {

@@ -80,6 +80,7 @@ impl Check for Paypal {
         for webhook_id in &self.webhook_ids {
             let text = signed_text(view, webhook_id)?;
             if certificate.is_valid_at(now) && certificate.verifies(RsaHash::Sha256, &text, &signature) {
+                self.certificates.keep(url, now);
                 return Ok(Some(time));
             }
         }

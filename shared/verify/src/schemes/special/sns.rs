@@ -67,6 +67,10 @@ impl<'v> Message<'v> {
 }
 
 impl Sns {
+    fn has_topic(&self, message: &Message<'_>) -> bool {
+        self.topics.iter().any(|allowed| Some(allowed.as_str()) == message.text("TopicArn"))
+    }
+
     fn message<'v>(&self, view: &'v View<'_>) -> Result<Message<'v>, Rejection> {
         let message = Message::parse(view).ok_or_else(|| Rejection::missing("Type of the message"))?;
         for name in ["Signature", "SignatureVersion", "Timestamp"] {
@@ -91,7 +95,7 @@ impl Check for Sns {
     }
 
     fn required_key(&self, view: &View<'_>) -> Option<KeyRequest> {
-        let message = self.message(view).ok()?;
+        let message = self.message(view).ok().filter(|message| self.has_topic(message))?;
         let url = message.certificate_url()?;
         self.certificates.required_key(url)
     }
@@ -108,6 +112,7 @@ impl Check for Sns {
         let url = message
             .certificate_url()
             .ok_or_else(|| Rejection::bad_signature("SigningCertURL is not a URL of Amazon SNS"))?;
+        Rejection::check(self.has_topic(&message), "the message's topic is not in topic_arns")?;
         let certificate: Arc<Certificate> = self.certificates.get(&url)?;
         let signature = message.text("Signature").and_then(|text| Encoding::Base64.decode(text.as_bytes()));
         let genuine = signature.is_some_and(|signature| {
@@ -117,10 +122,7 @@ impl Check for Sns {
         if !genuine {
             return Err(Rejection::bad_signature("the message's signature does not match"));
         }
-        let topic = message.text("TopicArn").unwrap_or_default();
-        if !self.topics.iter().any(|allowed| allowed == topic) {
-            return Err(Rejection::bad_signature("the message's topic is not in topic_arns"));
-        }
+        self.certificates.keep(url, now);
         Ok(Some(time))
     }
 
