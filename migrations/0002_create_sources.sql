@@ -30,6 +30,8 @@ create table hooks_relay.sources (
     -- Changes with the verifier, the settings, the secrets and `deleted_at`. It is random, so that no value stands for
     -- two definitions after a restore.
     version uuid not null default gen_random_uuid(),
+    -- When a new secret last replaced all earlier ones without an overlap. These may have leaked (ADR 20).
+    secrets_revoked_at timestamptz,
     -- Why ingest cannot use this version.
     problem text
 );

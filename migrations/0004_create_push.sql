@@ -188,7 +188,7 @@ create table hooks_relay.attempts (
     late bool not null,
     response bytea check (length(response) <= 1024),
     -- Null if the provider's signature needed no renewal or cannot get one.
-    signature text check (signature in ('renewed', 'secret_missing', 'secret_unreadable')),
+    signature text check (signature in ('renewed', 'secret_missing', 'secret_unreadable', 'secret_revoked')),
     -- The cause of a network error, if it is known.
     error_kind text check (error_kind in ('dns', 'connection_refused', 'tls')),
     primary key (delivery_id, number)

@@ -14,7 +14,9 @@ select s.id, s.source,
     case when k.for_renewal is not null then k.configured_at end as configured_at, s.updated_at,
     statement_timestamp() as read_at,
     concat(s.xmin, ' ', o.xmin, ' ', k.xmin, ' ', s.previous_secret_until > statement_timestamp()) as version,
-    s.max_in_flight, s.ordered, s.rate, s.encrypted_settings, s.encrypted_names
+    s.max_in_flight, s.ordered, s.rate, s.encrypted_settings, s.encrypted_names, o.secrets_revoked_at,
+    -- A rotation with an overlap always leaves a second secret, which stays in the list after it has expired.
+    coalesce(cardinality(k.signing) = 1, false) as has_first_secret
 from hooks_relay.push_subscriptions s
 left join hooks_relay.sources o on o.name = s.source
 left join hooks_relay.source_secrets k on k.source = s.source;

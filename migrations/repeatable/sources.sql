@@ -106,6 +106,9 @@ revoke execute on function hooks_relay.lock_sources from public;
 -- Adds a secret and drops the expired ones. The others stay valid for at most `overlap_seconds`. Returns false and
 -- changes nothing if more than 10 would be valid (`MAX_SECRETS` in shared/core). A secret from a handshake has no
 -- expiry, so it is dropped only if there is no overlap.
+--
+-- If no earlier secret stays valid, also because they were erased, they count as revoked. Push-workers lose their copy
+-- at once, and ingest hands over the new secret.
 create or replace function hooks_relay.add_source_secret(source_name text, sealed bytea, overlap_seconds float8) returns bool
 language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
 declare
@@ -122,6 +125,13 @@ begin
     where k.source = source_name and ends_at > changed_at;
     if cardinality(kept) >= 10 then
         return false;
+    end if;
+    if kept is null and (
+        exists (select from hooks_relay.source_secrets where source = source_name and signing <> '{}')
+        or exists (select from hooks_relay.source_heads where source = source_name and last_sequence > 0))
+    then
+        update hooks_relay.sources set secrets_revoked_at = changed_at where name = source_name;
+        update hooks_relay.source_secrets set for_renewal = null where source = source_name;
     end if;
     insert into hooks_relay.source_secrets (source, signing, signing_until)
     values (source_name, array_prepend(sealed, kept), array_prepend(null, kept_until))

@@ -140,6 +140,8 @@ text_enum! {
         SecretMissing = "secret_missing",
         /// It was sent unchanged, because the worker cannot decrypt the source's secret.
         SecretUnreadable = "secret_unreadable",
+        /// It was sent unchanged, because the source's secret was revoked, and no remaining one verifies the event.
+        SecretRevoked = "secret_revoked",
     }
 }
 

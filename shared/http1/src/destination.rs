@@ -12,6 +12,32 @@ use url::{Host, Url};
 /// The addresses of `localhost` names. Many resolvers do not know these names, and ask a name server.
 pub const LOOPBACK: [IpAddr; 2] = [IpAddr::V4(Ipv4Addr::LOCALHOST), IpAddr::V6(Ipv6Addr::LOCALHOST)];
 
+/// Where clouds serve credentials or the configuration of a machine. Azure's own address looks public, and the others
+/// lie in ranges that operators allow for other reasons.
+const METADATA: [IpAddr; 13] = [
+    // Most clouds, and the credentials of containers in Amazon ECS and EKS.
+    IpAddr::V4(Ipv4Addr::new(169, 254, 169, 254)),
+    IpAddr::V4(Ipv4Addr::new(169, 254, 170, 2)),
+    IpAddr::V4(Ipv4Addr::new(169, 254, 170, 23)),
+    IpAddr::V6(Ipv6Addr::new(0xfd00, 0xec2, 0, 0, 0, 0, 0, 0x254)),
+    IpAddr::V6(Ipv6Addr::new(0xfd00, 0xec2, 0, 0, 0, 0, 0, 0x23)),
+    // Azure
+    IpAddr::V4(Ipv4Addr::new(168, 63, 129, 16)),
+    // Oracle
+    IpAddr::V4(Ipv4Addr::new(192, 0, 0, 192)),
+    IpAddr::V6(Ipv6Addr::new(0xfd00, 0xc1, 0, 0, 0, 0, 0xa9fe, 0xa9fe)),
+    // Alibaba
+    IpAddr::V4(Ipv4Addr::new(100, 100, 100, 200)),
+    // Volcengine
+    IpAddr::V4(Ipv4Addr::new(100, 96, 0, 96)),
+    // Google
+    IpAddr::V6(Ipv6Addr::new(0xfd20, 0xce, 0, 0, 0, 0, 0, 0x254)),
+    // Scaleway
+    IpAddr::V6(Ipv6Addr::new(0xfd00, 0x42, 0, 0, 0, 0, 0, 0x42)),
+    // Linode
+    IpAddr::V6(Ipv6Addr::new(0xfd00, 0xa9fe, 0xa9fe, 0, 0, 0, 0, 1)),
+];
+
 /// An entry of the allowed destinations that is not `loopback`, `private` or an address range.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("`{entry}` is not loopback, private or an address range")]
@@ -66,6 +92,9 @@ pub enum Blocked {
 /// The kinds of addresses that are not public.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, derive_more::Display)]
 pub enum Kind {
+    /// The metadata service of a cloud. Only a range of this one address allows it.
+    #[display("the metadata service of a cloud (only a /32 or /128 range allows it)")]
+    Metadata,
     /// 127.0.0.0/8 and ::1.
     #[display("a loopback address")]
     Loopback,
@@ -186,10 +215,14 @@ impl Policy {
     /// # Errors
     /// When the address, or an IPv4 address embedded in it, is neither public nor allowed.
     pub fn check_address(&self, address: IpAddr) -> Result<(), Blocked> {
+        let carried = carried_by(address);
+        let target = carried.unwrap_or(address);
+        if METADATA.contains(&target) && !self.networks.contains(&IpNet::from(target)) {
+            return Err(Blocked::Address { address, kind: Kind::Metadata });
+        }
         if self.networks.iter().any(|network| network.contains(&address)) {
             return Ok(());
         }
-        let carried = carried_by(address);
         for candidate in std::iter::once(address).chain(carried) {
             let Some(kind) = classify(candidate) else { continue };
             let listed = self.networks.iter().any(|network| network.contains(&candidate));
@@ -258,6 +291,8 @@ fn carried_by(address: IpAddr) -> Option<IpAddr> {
         [0, 0, 0, 0, 0xffff, 0, _, _] => at(12),
         [0, 0, 0, 0, 0, 0, high, low] if (high, low) > (0, 1) => at(12),
         [0x2002, ..] => at(2),
+        // A local prefix of 64 bits, after which one byte is skipped (RFC 6052, section 2.2).
+        [0x64, 0xff9b, 1, _, 1..=0xff, _, last, 0] if last & 0xff == 0 => at(9),
         [0x64, 0xff9b, 0, 0, 0, 0, _, _] | [0x64, 0xff9b, 1, ..] => at(12),
         _ => return None,
     };
@@ -342,14 +377,14 @@ mod tests {
             assert_eq!(rejected_kind(&closed, &format!("http://{host}/x")), Some(Kind::Loopback), "{host}");
         }
         let others = [
-            ("169.254.169.254", Kind::LinkLocal),
+            ("169.254.0.1", Kind::LinkLocal),
             ("[fe80::1]", Kind::LinkLocal),
             ("100.64.0.1", Kind::CarrierGrade),
             ("100.127.255.255", Kind::CarrierGrade),
             ("10.0.0.1", Kind::Private),
             ("172.31.0.1", Kind::Private),
             ("192.168.1.1", Kind::Private),
-            ("[fd00:ec2::254]", Kind::Private),
+            ("[fd00::1]", Kind::Private),
             ("224.0.0.1", Kind::Multicast),
             ("[ff02::1]", Kind::Multicast),
             ("0.0.0.0", Kind::Unspecified),
@@ -363,6 +398,31 @@ mod tests {
         for (host, kind) in others {
             assert_eq!(rejected_kind(&closed, &format!("https://{host}")), Some(kind), "{host}");
         }
+    }
+
+    #[test]
+    fn metadata_services_are_rejected_in_every_notation_unless_listed_alone() {
+        let wide = Policy::parse(&["private", "0.0.0.0/0", "::/0"].map(str::to_owned)).expect("a policy");
+        for host in [
+            "168.63.129.16",
+            "0xa83f8110",
+            "[::ffff:168.63.129.16]",
+            "[64:ff9b::168.63.129.16]",
+            "[64:ff9b:1::168.63.129.16]",
+            "[64:ff9b:1:0:a8:3f81:1000:0]",
+            "[2002:a83f:8110::]",
+            "192.0.0.192",
+            "100.100.100.200",
+            "169.254.169.254",
+            "[fd00:ec2::254]",
+            "[fd20:ce::254]",
+        ] {
+            for policy in [&Policy::default(), &wide] {
+                assert_eq!(rejected_kind(policy, &format!("http://{host}")), Some(Kind::Metadata), "{host}");
+            }
+        }
+        let alone = Policy::parse(&["100.100.100.200/32".to_owned()]).expect("a policy");
+        assert_eq!(rejected_kind(&alone, "http://100.100.100.200"), None);
     }
 
     #[test]
@@ -389,7 +449,7 @@ mod tests {
         assert_eq!(rejected_kind(&policy(&["loopback"]), "http://127.1"), None);
         assert_eq!(rejected_kind(&policy(&["loopback"]), "http://[::ffff:127.0.0.1]"), None);
         assert_eq!(rejected_kind(&policy(&["loopback"]), "http://10.0.0.1"), Some(Kind::Private));
-        assert_eq!(rejected_kind(&policy(&["private"]), "http://169.254.169.254"), Some(Kind::LinkLocal));
+        assert_eq!(rejected_kind(&policy(&["private"]), "http://169.254.0.1"), Some(Kind::LinkLocal));
         assert_eq!(rejected_kind(&policy(&["10.1.0.0/16"]), "http://10.1.2.3"), None);
         assert_eq!(rejected_kind(&policy(&["10.1.0.0/16"]), "http://10.2.2.3"), Some(Kind::Private));
         assert!(Policy::parse(&["everything".to_owned()]).is_err());

@@ -39,7 +39,7 @@ pub use request::recorded::{OwnedRequest, Recorded};
 pub use schemes::renewable::{NotRenewable, Renewable, Renewed};
 pub use secrecy::{ExposeSecret, SecretString as Secret};
 pub use setup::mistaken_secrets;
-pub use signer::{Signer, can_sign, carries_several};
+pub use signer::{Signer, can_sign, carries_several, sends_secret};
 pub use summary::{EventSummary, SummaryFields};
 pub use verdict::{
     ChallengeResponse, Dedupe, DuplicatePolicy, Reason, Rejection, Summary, Verdict, Verified,

@@ -108,6 +108,12 @@ pub fn can_sign(verifier: &Value) -> bool {
     chosen(verifier).is_ok_and(|table| has_shared_secret(&table))
 }
 
+/// Whether a [`Signer`] for this verifier puts the secret itself into a request, instead of a signature.
+pub fn sends_secret(verifier: &Value) -> bool {
+    chosen(verifier)
+        .is_ok_and(|table| matches!(table.map.get("type").and_then(Value::as_str), Some("token" | "basic")))
+}
+
 /// Whether a request can have signatures from several secrets in this scheme.
 pub fn carries_several(verifier: &Value) -> bool {
     chosen(verifier).is_ok_and(|table| table.map.contains_key("split"))

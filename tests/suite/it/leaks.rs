@@ -153,3 +153,14 @@ async fn removing_a_paused_source_does_not_release_its_events() {
         .await;
     assert!(relay.receiver.requests_to("/held").is_empty());
 }
+
+#[tokio::test]
+async fn replay_masks_an_encoded_echo_of_its_header() {
+    let relay = Relay::start("  door: {verifier: generic_api_key, secret: KEY}").await;
+    relay.store("door", &[], b"{}").await;
+    relay.receiver.respond("/local", Script::status(400).body("wrong key SEKRET/a%2Bb%3Dc."));
+    let to = relay.receiver.url("/local");
+    let output =
+        relay.ctl_with(&["replay", "door/1", "--to", &to, "--header", "X-Key: SEKRET/a+b=c"], &[]).await;
+    assert!(output.stdout.contains("wrong key ***."), "{output:?}");
+}

@@ -14,7 +14,11 @@ const SECRET: &str = "whsec_of_the_managed_source";
 async fn change(relay: &Relay, method: &str, path: &str, body: Value) {
     let response = relay.call(ADMIN, method, &format!("/api/sources{path}"), body).await;
     assert_eq!(response.status / 100, 2, "{}", response.text());
-    // The API stops waiting after five seconds, which a busy machine may exceed.
+    applied(relay).await;
+}
+
+/// The API stops waiting after five seconds, which a busy machine may exceed.
+async fn applied(relay: &Relay) {
     let behind = "select count(*) from service_instances i, source_revision r
         where i.revision is distinct from r.revision";
     relay.wait_for(behind, "0").await;
@@ -79,6 +83,77 @@ async fn managed_source_has_renewed_signatures_filters_alerts_and_retention() {
     assert_eq!(maintain(&relay, "pay").await, 2);
     change(&relay, "PATCH", "/pay", json!({"retention": "1h"})).await;
     assert_eq!(maintain(&relay, "pay").await, 0);
+}
+
+/// Adds the source `pay` with the paused subscription `shop`, and waits until the workers have its secret.
+async fn paused_shop() -> Relay {
+    let relay = Relay::start(IN_FILE).await;
+    change(&relay, "POST", "", json!({"name": "pay", "verifier": "stripe", "secret": SECRET})).await;
+    relay.push_add("pay", "shop", &["--ordered"]).await;
+    relay.ctl(&["push", "pause", "shop"]).await;
+    relay.wait_for("select count(for_renewal) from source_secrets", "1").await;
+    relay
+}
+
+/// Runs `sources set-secret --now`. Returns the new secret and the messages.
+async fn revoke(relay: &Relay, options: &[&str]) -> (String, String) {
+    let output =
+        relay.ctl(&[&["sources", "set-secret", "pay", "--generate-secret", "--now"], options].concat()).await;
+    applied(relay).await;
+    (output.stdout.trim().to_owned(), output.stderr)
+}
+
+/// Rotates a generated secret to a shorter one, with an overlap. Waits until the workers have only the new one.
+async fn rotate(relay: &Relay, secret: &str) {
+    relay.wait_for("select count(for_renewal) from source_secrets", "1").await;
+    let before: i32 = relay.db.query_one("select length(for_renewal) from source_secrets", &[]).await.get(0);
+    change(relay, "POST", "/pay/secret", json!({"secret": secret, "overlap_seconds": 1})).await;
+    relay.wait_for(&format!("select length(for_renewal) < {before} from source_secrets"), "true").await;
+}
+
+#[tokio::test]
+async fn event_forged_with_a_revoked_secret_is_never_renewed() {
+    let relay = paused_shop().await;
+    assert_eq!(pay(&relay, SECRET, "forged", "invoice.paid").await, 200);
+    let (secret, messages) = revoke(&relay, &[]).await;
+    assert!(messages.contains("1 undelivered event."), "{messages}");
+    assert_eq!(pay(&relay, &secret, "genuine", "invoice.paid").await, 200);
+    relay.ctl(&["push", "resume", "shop"]).await;
+    let sent = arrivals(&relay, "/shop", 2).await;
+    assert!(!is_fresh(&sent[0], &secret) && !is_fresh(&sent[0], SECRET), "{sent:?}");
+    assert!(is_fresh(&sent[1], &secret), "{sent:?}");
+    let signatures = "select string_agg(signature, ' ' order by signature) from attempts";
+    relay.wait_for(signatures, "renewed secret_revoked").await;
+
+    // A later rotation does not make it trustworthy.
+    rotate(&relay, "whsec_third").await;
+    relay.ctl(&["replay", "pay/1", "--subscription", "shop"]).await;
+    relay.wait_for(signatures, "renewed secret_revoked secret_revoked").await;
+}
+
+#[tokio::test]
+async fn event_of_an_expired_secret_is_renewed_also_after_an_earlier_revocation() {
+    let relay = paused_shop().await;
+    let (secret, _) = revoke(&relay, &[]).await;
+    relay
+        .db
+        .execute("update sources set secrets_revoked_at = secrets_revoked_at - interval '1 hour'", &[])
+        .await;
+    assert_eq!(pay(&relay, &secret, "genuine", "invoice.paid").await, 200);
+    rotate(&relay, "whsec_third").await;
+    relay.ctl(&["push", "resume", "shop"]).await;
+    assert!(is_fresh(&arrivals(&relay, "/shop", 1).await[0], "whsec_third"));
+}
+
+#[tokio::test]
+async fn revoking_a_secret_can_cancel_the_undelivered_events() {
+    let relay = paused_shop().await;
+    assert_eq!(pay(&relay, SECRET, "forged", "invoice.paid").await, 200);
+    let (secret, messages) = revoke(&relay, &["--cancel-undelivered"]).await;
+    assert!(messages.contains("Cancelled 1 delivery"), "{messages}");
+    assert_eq!(pay(&relay, &secret, "genuine", "invoice.paid").await, 200);
+    relay.ctl(&["push", "resume", "shop"]).await;
+    assert_eq!(arrivals(&relay, "/shop", 1).await[0].json()["id"], "genuine");
 }
 
 #[tokio::test]

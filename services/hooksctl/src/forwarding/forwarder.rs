@@ -1,6 +1,6 @@
 //! Sends one event to the target, byte for byte, one attempt at a time.
 
-use super::AttemptResult;
+use super::{AttemptResult, redact};
 use crate::client::Endpoint;
 use crate::client::receiver::{Client, Target, TargetError, TargetResponse};
 use crate::client::stream::Message;
@@ -113,7 +113,7 @@ impl Forwarder {
             Err(outcome) => return Ok(Attempt { number, outcome, took: Duration::ZERO, logs }),
         };
         let started = Instant::now();
-        let outcome = match self.send(&request).await {
+        let outcome = match self.send(&request, message).await {
             Ok(response) if response.is_success() => AttemptResult::Delivered(response.head.status),
             Ok(response) => AttemptResult::Rejected(response),
             Err(error @ TargetError::NotLocal(_)) => {
@@ -163,7 +163,14 @@ impl Forwarder {
         }
     }
 
-    pub async fn send(&mut self, request: &Request) -> Result<TargetResponse, TargetError> {
-        self.client.send(request).await
+    /// Sends the request for an event. Credentials that the response repeats are masked.
+    pub async fn send(
+        &mut self,
+        request: &Request,
+        message: &Message,
+    ) -> Result<TargetResponse, TargetError> {
+        let mut response = self.client.send(request).await?;
+        redact::response(&mut response, request, message);
+        Ok(response)
     }
 }

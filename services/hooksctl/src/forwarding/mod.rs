@@ -1,6 +1,7 @@
 //! Sends stored events from this machine to a URL, for `forward`, `replay` and `mcp`.
 
 mod forwarder;
+mod redact;
 mod report;
 mod result;
 mod rule;

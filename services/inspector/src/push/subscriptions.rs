@@ -17,6 +17,7 @@ use hooks_core::sealed::Location;
 use hooks_core::{ExposeSecret as _, Secret};
 use hooks_core::{encrypted_settings, ids};
 use hooks_http1::destination::origin;
+use hooks_verify::sends_secret;
 use serde_json::{Map, Value, json};
 use time::OffsetDateTime;
 use tokio_postgres::error::SqlState;
@@ -186,6 +187,21 @@ async fn check(
 }
 
 impl Edit {
+    /// Rejects an edit that would send the signing secret itself to an origin that does not get it now.
+    fn disclosure(&self) -> Option<FieldError> {
+        let recipient = |settings: &Settings| {
+            sends_secret(&settings.signing.as_str().into()).then(|| origin(&settings.url))
+        };
+        let wanted = recipient(&self.wanted)?;
+        (recipient(&self.present).as_ref() != Some(&wanted)).then(|| {
+            let message = format!(
+                "`{}` sends the signing secret itself, which {wanted} does not get now; create a new subscription",
+                self.wanted.signing
+            );
+            FieldError::new("signing", message)
+        })
+    }
+
     /// Runs the fast checks. Reports `earlier` errors together with theirs.
     async fn check(
         &self,
@@ -196,6 +212,7 @@ impl Edit {
     ) -> Result<(), OperatorError> {
         let mut errors = self.wanted.errors();
         check_pem(&self.wanted, &mut errors);
+        errors.extend(self.disclosure());
         errors.extend(earlier);
         or_invalid(errors)?;
         if self.wanted.signing != self.present.signing {

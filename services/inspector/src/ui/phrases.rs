@@ -65,6 +65,10 @@ pub fn signature(renewal: SignatureRenewal) -> &'static str {
             "The provider's signature was not renewed, because the push-worker cannot decrypt the secret. \
              Give it the same HOOKS_SECRET_KEYS as ingest."
         }
+        SignatureRenewal::SecretRevoked => {
+            "The provider's signature was not renewed, because the source's secret was revoked, and no remaining \
+             secret verifies this event. It may be forged: check it at the provider before you send it again."
+        }
     }
 }
 

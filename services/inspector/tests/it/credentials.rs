@@ -134,7 +134,9 @@ async fn secrets_appear_in_no_response_page_log_or_table() {
 
     let id = shown["id"].as_str().expect("an id");
     let path = format!("{ALL}/{id}");
-    let change = json!({"basic_auth": null, "oauth2": oauth2("https://127.0.0.1:8/token", "hunter2-client")});
+    let mut client = oauth2("https://127.0.0.1:8/token", "hunter2-client");
+    client["params"] = json!({"assertion": "hunter2-parameter"});
+    let change = json!({"basic_auth": null, "oauth2": client, "tls": {"cert": cert, "key": key}});
     let changed = relay.call("PATCH", &path, change).await;
     assert_eq!(changed.json()["oauth2"]["client_secret"], "***");
     let rotated = relay.call("POST", &format!("{path}/rotate-secret"), json!({})).await;
@@ -204,6 +206,43 @@ async fn mask_keeps_a_secret_unless_it_would_go_to_a_new_origin() {
     assert_eq!(relay.stored(&relay.key).await, stored);
     relay.patch(&path, json!({"url": moved, "headers": {"X-Key": "new"}, "oauth2": null})).await;
     assert_eq!(relay.stored(&relay.key).await["headers"], json!({"X-Key": "new"}));
+}
+
+#[tokio::test]
+async fn new_token_url_gets_no_stored_key_or_parameter() {
+    let (relay, (cert, key)) = (Relay::start().await, identity());
+    let tls = json!({"cert": cert, "key": key});
+    let path = relay.create(json!({"tls": tls})).await;
+    let client = |port: u16, params: Value| {
+        let mut client = oauth2(&format!("https://127.0.0.1:{port}/token"), "chosen");
+        client["params"] = params;
+        client
+    };
+    let (params, masks) =
+        (json!({"A": "hunter2-upper", "a": "hunter2-lower"}), json!({"A": "***", "a": "***"}));
+    let first = relay.call("PATCH", &path, json!({"oauth2": client(8, json!({}))})).await;
+    assert_rejected(&first, 400, &["tls.key", "`token_url`", "new origin"]);
+    relay.patch(&path, json!({"oauth2": client(8, params.clone()), "tls": tls})).await;
+    assert_eq!(relay.patch(&path, json!({"oauth2": client(8, masks.clone())})).await, json!([]));
+    let moved = relay.call("PATCH", &path, json!({"oauth2": client(7, masks)})).await;
+    assert_rejected(&moved, 400, &["tls.key", "oauth2.params.a", "`token_url`"]);
+    assert_eq!(relay.stored(&relay.key).await["oauth2"]["params"], params);
+}
+
+#[tokio::test]
+async fn edit_cannot_send_the_signing_secret_to_a_new_recipient() {
+    let relay = Relay::start().await;
+    let path = relay.create(json!({"signing": "gitlab"})).await;
+    let moved = "https://127.0.0.1:7/in";
+    assert_eq!(relay.patch(&path, json!({"url": format!("{URL}/2")})).await, json!(["url"]));
+    assert_rejected(
+        &relay.call("PATCH", &path, json!({"url": moved})).await,
+        400,
+        &["signing secret itself"],
+    );
+    relay.patch(&path, json!({"url": moved, "signing": "hooks"})).await;
+    let back = relay.call("PATCH", &path, json!({"signing": "gitlab"})).await;
+    assert_rejected(&back, 400, &["signing secret itself"]);
 }
 
 #[tokio::test]

@@ -56,7 +56,7 @@ async fn form_keeps_replaces_and_removes_credentials() {
     .await;
     assert_eq!(replaced["encrypted_names"], json!(["oauth2"]));
     assert_eq!(replaced["oauth2"]["scopes"], json!(["read", "write"]));
-    assert_eq!(replaced["oauth2"]["params"], json!({"audience": "a=b"}));
+    assert_eq!(replaced["oauth2"]["params"], json!({"audience": "***"}));
     let elsewhere = [("url", "http://127.0.0.1:10/"), ("oauth2.client_secret", "***")];
     let rejected = app.form(Some(&ada), &format!("/push/{id}/change"), &elsewhere).await;
     assert_eq!(rejected.status, 400, "a new origin requires the secret again: {}", rejected.text());
@@ -73,7 +73,7 @@ async fn form_that_is_shown_again_repeats_no_secret() {
         ("basic_auth.password", "hunter2"),
         ("oauth2.token_url", "https://relay:hunter2@example.com/token"),
         ("oauth2.client_secret", "hunter2"),
-        ("oauth2.params", "client_secret=hunter2"),
+        ("oauth2.params", "client_secret=hunter2\r\nassertion=hunter2"),
         ("tls.cert", "-----BEGIN PRIVATE KEY-----\r\nhunter2"),
         ("tls.key", "hunter2"),
     ];

@@ -313,6 +313,7 @@ pub async fn compose<'a>(
 pub async fn send(network: &Network, composed: Composed<'_>, destination: Destination) -> Option<Ended> {
     let (Composed { outgoing, shape, config, token }, Destination { addresses, deadline }) =
         (composed, destination);
+    let other_secrets = shape.other_secrets(&outgoing.request);
     let response = match config.sender.send(outgoing, addresses, deadline, &network.cut).await {
         Ok(response) => response,
         Err(SendError::Timeout(error)) => return Some(Ended::without_response(Outcome::Timeout, error)),
@@ -323,7 +324,7 @@ pub async fn send(network: &Network, composed: Composed<'_>, destination: Destin
     if let (401, Some(token)) = (response.status, &token) {
         shape.credentials.token_was_rejected(token);
     }
-    let body = shape.credentials.masked(&response.body, RESPONSE_LIMIT, token.as_deref());
+    let body = shape.credentials.masked(&response.body, RESPONSE_LIMIT, token.as_deref(), &other_secrets);
     Some(responded(&network.clock, &response, body))
 }
 

@@ -4,10 +4,12 @@ use crate::attempt::credentials::{Credentials, Token};
 use crate::attempt::sender::Outgoing;
 use hooks_api::FieldError;
 use hooks_api::push::settings::Settings;
-use hooks_core::Secret;
 use hooks_core::event::Event;
+use hooks_core::{ExposeSecret as _, Secret};
+use hooks_http1::Request;
 use hooks_outgoing::{Draft, Label, Plan, Signing};
 use hooks_verify::Locations;
+use hooks_verify::mask::Secrets;
 use time::OffsetDateTime;
 use url::Url;
 
@@ -96,6 +98,24 @@ impl Shape {
         let finished = draft.finish(&self.event(event), &self.plan, bearer, label, now);
         let (url, request) = finished.map_err(|error| error.to_string())?;
         Ok(Outgoing { url, request, tls: self.credentials.tls.clone(), erasure_check: None })
+    }
+
+    /// The secrets in a request besides those of [`Credentials`]: the sender's with `forward_credentials`, and the
+    /// signing secret, which some schemes send as it is.
+    pub fn other_secrets(&self, request: &Request) -> Secrets {
+        let mut secrets = Secrets::default();
+        if !self.plan.forward_credentials && self.plan.signing.is_none() {
+            return secrets;
+        }
+        self.plan.secrets.iter().for_each(|secret| secrets.add(secret.expose_secret()));
+        let headers = request.headers.iter().filter(|(name, _)| self.locations.hides_header(name));
+        headers.for_each(|(_, value)| secrets.add_header(&String::from_utf8_lossy(value)));
+        let query = request.target.split_once('?').map_or("", |(_, query)| query);
+        let parameters = url::form_urlencoded::parse(query.as_bytes());
+        parameters
+            .filter(|(name, _)| self.locations.hides_parameter(name))
+            .for_each(|(_, value)| secrets.add(&value));
+        secrets
     }
 }
 

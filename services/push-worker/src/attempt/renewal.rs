@@ -26,9 +26,12 @@ pub struct Renewal {
     sealed: Option<Vec<u8>>,
     /// Decrypted only when it is needed.
     renewer: OnceLock<Result<Renewer, SignatureRenewal>>,
-    /// The times of the database: when ingest read the secrets, and when the subscription changed.
+    /// The times of the database: when ingest read the secrets, and when the subscription changed or the secrets were
+    /// revoked.
     configured_at: Option<OffsetDateTime>,
     updated_at: OffsetDateTime,
+    revoked_at: Option<OffsetDateTime>,
+    has_first_secret: bool,
 }
 
 impl Renewal {
@@ -43,7 +46,9 @@ impl Renewal {
             sealed: stored.for_renewal.clone(),
             renewer: OnceLock::new(),
             configured_at: stored.configured_at,
-            updated_at: stored.updated_at,
+            updated_at: stored.secrets_revoked_at.map_or(stored.updated_at, |at| at.max(stored.updated_at)),
+            revoked_at: stored.secrets_revoked_at,
+            has_first_secret: stored.has_first_secret,
         })
     }
 
@@ -56,9 +61,15 @@ impl Renewal {
         self.renewer.get_or_init(open).as_ref().map_err(|reason| *reason)
     }
 
-    /// Whether the subscription is so new that ingest may not have noticed it.
+    /// Whether the subscription or a revocation is so new that ingest may not have noticed it.
     pub fn is_new(&self, database_now: OffsetDateTime) -> bool {
         database_now - self.updated_at < HAND_OVER
+    }
+
+    /// Whether a revoked secret may have verified an event that no remaining secret verifies. Only a later rotation
+    /// offers another explanation, and only for events from after ingest has noticed the revocation.
+    fn may_be_forged(&self, event: &Event) -> bool {
+        self.revoked_at.is_some_and(|at| self.has_first_secret || event.received_at < at + HAND_OVER)
     }
 
     /// Renews the signature in the headers of an event that has passed `scheme`, if it is old enough. Returns None if it needs
@@ -93,6 +104,9 @@ impl Renewal {
         let may_be_behind =
             claimed_at - event.received_at < HAND_OVER && self.configured_at < Some(event.received_at);
         match renewed {
+            Ok(renewed) if !renewed.has_same_secret && !may_be_behind && self.may_be_forged(event) => {
+                Ok(Some(SignatureRenewal::SecretRevoked))
+            }
             Ok(renewed) if renewed.has_same_secret || !may_be_behind => {
                 event.headers = renewed.headers;
                 Ok(Some(SignatureRenewal::Renewed))

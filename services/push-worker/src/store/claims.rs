@@ -50,6 +50,10 @@ pub struct StoredSubscription {
     pub configured_at: Option<OffsetDateTime>,
     pub updated_at: OffsetDateTime,
     pub read_at: OffsetDateTime,
+    /// When the source's secrets were last replaced without an overlap.
+    pub secrets_revoked_at: Option<OffsetDateTime>,
+    /// Whether the source's secret has not been rotated since then.
+    pub has_first_secret: bool,
 }
 
 /// A subscription whose cursor row is locked. `pick.sql` explains the columns.

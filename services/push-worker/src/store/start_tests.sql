@@ -10,7 +10,8 @@ with started as (
 )
 select t.id as test_id, t.requested_at,
     s.id, s.version, s.source, s.settings, s.credentials, s.scheme_headers, s.secret, s.previous_secret,
-    s.encrypted_settings, s.renew_after, s.for_renewal, s.configured_at, s.updated_at, s.read_at
+    s.encrypted_settings, s.renew_after, s.for_renewal, s.configured_at, s.updated_at, s.read_at,
+    s.secrets_revoked_at, s.has_first_secret
 from started t
 join hooks_relay.subscription_settings s on s.id = t.subscription_id
 join hooks_relay.subscription_cursors c on c.subscription_id = s.id and c.state <> 'deleted'

@@ -87,6 +87,36 @@ async fn headers_and_password_replace_those_of_the_sender_and_echoes_are_masked(
 }
 
 #[tokio::test]
+async fn echo_in_a_mix_of_encodings_is_not_stored() {
+    let (rig, receiver) = (Rig::new().await, Receiver::start().await);
+    receiver.respond("/", Script::status(200).body(r"SEKRET/a%2Bb%3Dc, SEKRET\/a%2bb\u003dc."));
+    let settings = json!({"headers": {"X-Api-Key": "SEKRET/a+b=c"}, "record_response": 100});
+    let subscription = subscribe(&rig, "one", &receiver.url("/"), settings).await;
+    rig.events(1).await;
+    let _worker = rig.worker("").await;
+    delivered(&rig, 1).await;
+    let recorded: Vec<u8> = rig.db.query_one("select response from attempts", &[]).await.get(0);
+    assert_eq!(String::from_utf8_lossy(&recorded), "***, ***.");
+    assert_eq!(test_request(&rig, &subscription).await.response.expect("a response").0, "***, ***.");
+}
+
+#[tokio::test]
+async fn echoed_signing_secret_and_forwarded_credential_are_masked() {
+    let (rig, receiver) = (Rig::new().await, Receiver::start().await);
+    receiver.respond_with("/", |request| {
+        let token = request.header("x-gitlab-token").unwrap_or_default();
+        Script::status(200).body(format!("{} {token}", authorization(request)))
+    });
+    let settings = json!({"signing": "gitlab", "forward_credentials": true, "record_response": 100});
+    subscribe(&rig, "one", &receiver.url("/"), settings).await;
+    rig.event(b"{}", &[("Authorization", "Bearer of-the-sender")]).await;
+    let _worker = rig.worker("").await;
+    delivered(&rig, 1).await;
+    let recorded: Vec<u8> = rig.db.query_one("select response from attempts", &[]).await.get(0);
+    assert_eq!(String::from_utf8_lossy(&recorded), "*** ***");
+}
+
+#[tokio::test]
 async fn echoed_query_of_the_url_is_masked() {
     let (rig, receiver) = (Rig::new().await, Receiver::start().await);
     receiver

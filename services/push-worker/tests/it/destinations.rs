@@ -84,7 +84,7 @@ async fn ds1_internal_addresses_are_blocked_in_every_notation() {
         "flips.test",
     ];
     // The subscriptions are created while everything is allowed. This tests the check before each request.
-    let open = ["loopback", "private", "0.0.0.0/0", "::/0"].map(str::to_owned);
+    let open = ["loopback", "private", "0.0.0.0/0", "::/0", "169.254.169.254/32"].map(str::to_owned);
     let names = Arc::new(
         Names::default()
             .response("inner.test", &["192.168.0.7"])
@@ -134,7 +134,7 @@ async fn ds1b_subscription_to_internal_address_cannot_be_created() {
     let names = Names::default().response("inner.test", &["192.168.0.7"]);
     let settings_context =
         SettingsContext { policy: Policy::default(), resolver: Arc::new(names), ..settings_context() };
-    for host in ["inner.test", "127.1", "169.254.169.254"] {
+    for host in ["inner.test", "127.1", "169.254.169.254", "168.63.129.16"] {
         let new = NewSubscription::new(host, SOURCE, &format!("http://{host}/"));
         let rejected = subscriptions::create(&operator, &settings_context, &new).await.expect_err(host);
         assert!(

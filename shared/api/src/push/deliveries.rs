@@ -274,6 +274,11 @@ pub struct BulkCancel {
     pub dry_run: bool,
 }
 
+impl BulkCancel {
+    /// A dry run stops counting here, so a higher count is a lower bound.
+    pub const MAX_EXACT_COUNT: i64 = 10_000;
+}
+
 /// What a bulk cancellation did, or would do.
 #[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
 pub struct BulkCancelResult {

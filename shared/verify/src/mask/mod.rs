@@ -3,6 +3,7 @@
 
 mod body;
 pub(crate) mod credentials;
+mod decoded;
 pub(crate) mod locations;
 mod scripts;
 mod secrets;
@@ -14,7 +15,6 @@ use crate::Secret;
 use crate::config::settings::Settings;
 use crate::presets::presets;
 use crate::request::View;
-use crate::request::json;
 use crate::request::recorded::OwnedRequest;
 use crate::request::selector::{Pointer, Selector};
 use crate::schemes::transform::replace;
@@ -22,8 +22,6 @@ use credentials::{
     is_sensitive_field, is_sensitive_header, is_sensitive_parameter, selectors as credential_selectors,
 };
 use locations::Locations;
-use memchr::memmem;
-use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_encode};
 use std::sync::LazyLock;
 
 /// Replaces each credential, in every interface.
@@ -82,15 +80,13 @@ pub fn credentials(request: &mut OwnedRequest, settings: &Settings, others: &[Se
     };
     // Short texts also appear by chance. Masking them would reveal the secret.
     let own = settings.all_secrets();
-    let secrets = own.iter().chain(others).filter(|secret| secret.expose_secret().len() >= MIN_SECRET_LENGTH);
-    let texts: Vec<Vec<u8>> = secrets.flat_map(|secret| spellings(secret.expose_secret())).collect();
-    let longest = texts.iter().map(Vec::len).max().unwrap_or(0);
-    let cut = request.body.len() > keep + longest;
-    request.body.truncate(keep + longest);
-    texts.iter().for_each(|text| mask_everywhere(request, text));
-    // The cut may have split a secret, so drop as many bytes as the longest one has.
-    let whole = request.body.len() - if cut { longest.min(request.body.len()) } else { 0 };
-    request.body.truncate(whole.min(keep));
+    let mut secrets = Secrets::default();
+    let texts = own.iter().chain(others).map(Secret::expose_secret);
+    texts.filter(|text| text.len() >= MIN_SECRET_LENGTH).for_each(|text| secrets.add(text));
+    request.body = secrets.mask_whole(&request.body, keep);
+    request.headers.iter_mut().for_each(|(_, value)| *value = secrets.mask_whole(value, usize::MAX));
+    let target = secrets.mask_whole(request.target.as_bytes(), usize::MAX);
+    request.target = String::from_utf8_lossy(&target).into_owned();
 }
 
 pub(super) fn masked_target(target: &str, hides: impl Fn(&str) -> bool) -> String {
@@ -111,35 +107,10 @@ fn is_header(selector: &Selector, header: &str) -> bool {
 /// Shorter secrets are not searched for. In bytes.
 pub(super) const MIN_SECRET_LENGTH: usize = 8;
 
-fn mask_everywhere(request: &mut OwnedRequest, secret: &[u8]) {
-    let mask = |text: &mut Vec<u8>| {
-        if memmem::find(text, secret).is_some() {
-            *text = replace(text, secret, MASK.as_bytes());
-        }
-    };
-    mask(&mut request.body);
-    request.headers.iter_mut().for_each(|(_, value)| mask(value));
-    let mut target = std::mem::take(&mut request.target).into_bytes();
-    mask(&mut target);
-    request.target = String::from_utf8_lossy(&target).into_owned();
-}
-
-/// Leaves the unreserved characters of RFC 3986, section 2.3, unencoded.
-const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.').remove(b'~');
-
-/// The secret as it appears in plain text, URLs, forms and JSON.
-fn spellings(secret: &str) -> Vec<Vec<u8>> {
-    let percent = percent_encode(secret.as_bytes(), RESERVED).to_string();
-    let every = percent_encode(secret.as_bytes(), NON_ALPHANUMERIC).to_string();
-    let mut all = vec![secret.to_owned(), percent.replace("%20", "+"), percent, every, json::escaped(secret)];
-    all.sort();
-    all.dedup();
-    all.into_iter().map(String::into_bytes).collect()
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
+    use memchr::memmem;
     use serde_json::json;
 
     #[test]
@@ -225,7 +196,7 @@ mod tests {
         let pair = |name: &str, value: &str| (name.as_bytes().to_vec(), value.as_bytes().to_vec());
         let mut request = OwnedRequest {
             method: "POST".into(),
-            target: "/in?own=a%2Bb%2F-secret".into(),
+            target: "/in?own=a%2bb/-secret".into(),
             headers: vec![pair("X-Own", "a+b/-secret"), pair("X-Short", "abc")],
             body: b"{\"own\":\"a+b/-secret\"}&f=a%2Bb%2F%2Dsecret&tail".to_vec(),
             remote_addr: None,

@@ -1,6 +1,9 @@
 //! Masks known secrets in a text, such as a response that repeats the credentials of its request.
 
-use super::{MASK, spellings};
+use super::MASK;
+use super::decoded::{Decoded, each_reading};
+use memchr::memmem::Finder;
+use std::collections::BTreeSet;
 use url::Url;
 
 /// Shorter values appear by chance, as the `1` of `X-Version: 1` does. In bytes.
@@ -8,21 +11,24 @@ const MIN_LENGTH: usize = 4;
 /// Shorter parts of a URL, such as `hooks` or `v1`, are not credentials and appear in messages by chance. In bytes.
 const MIN_URL_SECRET_LENGTH: usize = 6;
 
-/// The texts to mask, in each of their spellings.
+/// How long an encoded byte can be: `\u002f` with each character percent-encoded. Limits how far a text is searched.
+const MAX_ENCODED_LENGTH: usize = 18;
+
+/// The texts to mask. They are found in any mix of percent, form and JSON encoding.
 #[derive(Default, derive_more::Debug)]
-pub struct Secrets(#[debug(skip)] Vec<Vec<u8>>);
+pub struct Secrets(#[debug(skip)] BTreeSet<Vec<u8>>);
 
 impl Secrets {
     /// Adds a secret, unless it is too short to be told from ordinary text.
     pub fn add(&mut self, secret: &str) {
-        // Some encoders escape the padding of Base64, and PHP escapes slashes in JSON.
-        let unpadded = secret.trim_end_matches('=');
-        for text in [secret, unpadded].into_iter().filter(|text| text.len() >= MIN_LENGTH) {
-            self.0.extend(spellings(text));
-            self.0.push(text.replace('/', "\\/").into_bytes());
+        // Some servers drop the padding of Base64, and some decode a value before they repeat it.
+        for text in [secret, secret.trim_end_matches('=')] {
+            each_reading(text.as_bytes(), &mut |reading| {
+                if reading.bytes.len() >= MIN_LENGTH {
+                    self.0.insert(reading.bytes.clone());
+                }
+            });
         }
-        self.0.sort();
-        self.0.dedup();
     }
 
     /// Adds a header's value, with and without a word such as `Bearer` before it.
@@ -52,31 +58,60 @@ impl Secrets {
     pub fn mask(&self, text: &str) -> String {
         String::from_utf8_lossy(&masked(text.as_bytes(), text.len(), [self].into_iter())).into_owned()
     }
+
+    /// As [`masked`], but only for whole secrets. Whoever chooses the end of a text could otherwise guess a secret
+    /// byte by byte.
+    pub(super) fn mask_whole(&self, text: &[u8], limit: usize) -> Vec<u8> {
+        replace(text, limit, &self.0.iter().collect::<Vec<_>>(), false)
+    }
 }
 
-/// The first `limit` bytes of `body` without the secrets, including one that only begins within the limit.
+/// The first `limit` bytes of `body` without the secrets, including one that only begins within the limit. A body that
+/// was cut off can end inside a secret, so that beginning is masked too.
 pub fn masked<'a>(body: &[u8], limit: usize, secrets: impl Iterator<Item = &'a Secrets>) -> Vec<u8> {
-    let start = &body[..body.len().min(limit)];
-    let texts: Vec<&Vec<u8>> = secrets.flat_map(|secrets| &secrets.0).collect();
-    if texts.is_empty() {
-        return start.to_vec();
-    }
-    let (mut shown, mut hidden_until) = (Vec::new(), 0);
-    for (at, byte) in start.iter().enumerate() {
-        let longest = texts.iter().filter_map(|text| match_length(&body[at..], text)).max();
-        if at >= hidden_until {
-            shown.extend_from_slice(longest.map_or(std::slice::from_ref(byte), |_| MASK.as_bytes()));
+    replace(body, limit, &secrets.flat_map(|secrets| &secrets.0).collect::<Vec<_>>(), true)
+}
+
+fn replace(text: &[u8], limit: usize, secrets: &[&Vec<u8>], may_be_cut: bool) -> Vec<u8> {
+    let start = &text[..text.len().min(limit)];
+    let Some(longest) = secrets.iter().map(|secret| secret.len()).max() else { return start.to_vec() };
+    let text = &text[..text.len().min(start.len() + longest * MAX_ENCODED_LENGTH)];
+    // For each byte, where the longest secret that begins there ends.
+    let mut ends = vec![0; start.len()];
+    each_reading(text, &mut |reading| {
+        for secret in secrets {
+            let cut =
+                may_be_cut.then(|| cut_secret(reading, secret)).flatten().map(|from| (from, text.len()));
+            for (from, until) in occurrences(reading, secret).into_iter().chain(cut) {
+                if let Some(end) = ends.get_mut(from) {
+                    *end = until.max(*end);
+                }
+            }
         }
-        hidden_until = hidden_until.max(at + longest.unwrap_or(0));
+    });
+    let (mut shown, mut hidden_until) = (Vec::new(), 0);
+    for (at, (byte, end)) in start.iter().zip(ends).enumerate() {
+        if at >= hidden_until {
+            shown.extend_from_slice(if end > at { MASK.as_bytes() } else { std::slice::from_ref(byte) });
+        }
+        hidden_until = hidden_until.max(end);
     }
     shown.truncate(limit);
     shown
 }
 
-/// How many bytes at the start of `rest` are the secret. A body that was cut off can end inside one.
-fn match_length(rest: &[u8], secret: &[u8]) -> Option<usize> {
-    let length = rest.len().min(secret.len());
-    (length >= MIN_LENGTH && rest[0] == secret[0] && rest[..length] == secret[..length]).then_some(length)
+/// Where the secret begins and ends in the encoded text, also where it overlaps itself.
+fn occurrences(reading: &Decoded, secret: &[u8]) -> Vec<(usize, usize)> {
+    let finder = Finder::new(secret);
+    let next = |from: usize| Some(from + finder.find(&reading.bytes[from..])?);
+    let starts = std::iter::successors(next(0), |at| next(at + 1));
+    starts.map(|at| (reading.offsets[at], reading.offsets[at + secret.len()])).collect()
+}
+
+/// Where the secret begins in the encoded text, if the text ends inside it.
+fn cut_secret(reading: &Decoded, secret: &[u8]) -> Option<usize> {
+    let length = (MIN_LENGTH..secret.len()).rfind(|length| reading.bytes.ends_with(&secret[..*length]))?;
+    Some(reading.offsets[reading.bytes.len() - length])
 }
 
 #[cfg(test)]
@@ -99,6 +134,39 @@ mod tests {
         ] {
             let shown = masked(body.as_bytes(), limit, [&secrets].into_iter());
             assert_eq!(String::from_utf8_lossy(&shown), expected);
+        }
+    }
+
+    #[test]
+    fn secret_is_masked_in_any_mix_of_encodings() {
+        for (secret, echo) in [
+            ("SEKRET/a+b=c", "SEKRET/a%2Bb%3Dc"),
+            ("SEKRET/a+b=c", "%53EKRET%2fa+b%3dc"),
+            ("SEKRET/a+b=c", "SEKRET/a b=c"),
+            ("SEKRET/a+b=c", r"SEKRET\/a\u002Bb%3Dc"),
+            ("SEKRET/a+b=c", "SEKRET%5C%2Fa%2Bb%5Cu003dc"),
+            ("SEKRET/a+b=c", "SEKRET%252Fa%252Bb%253Dc"),
+            ("SEKRET/a+b=c", r"SEKRET\\\/a+b\\u003dc"),
+            ("open sesame", "open+sesame"),
+            ("100%41\\n\"x", r#"100%2541\\n\"x"#),
+            ("pass%2Fword", "pass/word"),
+            ("clé-😀-key", r"cl\u00e9-\ud83d\ude00-key"),
+            ("clé-😀", "cl%C3%A9-%F0%9F%98%80"),
+            ("abab", "ababab"),
+        ] {
+            let mut secrets = Secrets::default();
+            secrets.add(secret);
+            assert_eq!(secrets.mask(&format!("a%20b <{echo}> 5%")), "a%20b <***> 5%", "{echo}");
+        }
+    }
+
+    #[test]
+    fn text_that_ends_inside_an_escape_reveals_no_beginning() {
+        let mut secrets = Secrets::default();
+        secrets.add("SEKRET/a+b=c");
+        for text in ["got SEKRET%2Fa%2", r"got SEKRET\/a\u00", "got SEKRET%252Fa%25"] {
+            assert_eq!(secrets.mask(text), "got ***");
+            assert_eq!(secrets.mask_whole(text.as_bytes(), 99), text.as_bytes());
         }
     }
 }

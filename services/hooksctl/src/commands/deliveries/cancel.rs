@@ -12,9 +12,6 @@ use hooks_api::Timestamp;
 use hooks_api::push::BulkCancel;
 use serde_json::json;
 
-/// A dry run stops counting the backlog here, so a higher count is a lower bound.
-const MAX_EXACT_COUNT: i64 = 10_000;
-
 /// Cancel pending deliveries
 ///
 /// Without names, cancels the pending deliveries of a subscription: it shows how many, and asks. Without --from and
@@ -57,7 +54,7 @@ pub async fn run(global: &Global, args: Args) -> Result<()> {
     let subscription = inspector.subscription_id(name).await?;
     let request = BulkCancel { subscription, from: args.from, until: args.until, dry_run: true };
     let count = inspector.cancel_deliveries(&request).await?.cancelled;
-    let least = if count > MAX_EXACT_COUNT { "at least " } else { "" };
+    let least = if count > BulkCancel::MAX_EXACT_COUNT { "at least " } else { "" };
     let summary = format!("{least}{}", counted(count, "pending delivery", "pending deliveries"));
     if args.dry_run {
         return line(&if global.json {

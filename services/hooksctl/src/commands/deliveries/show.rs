@@ -129,6 +129,7 @@ fn cells(attempt: &Attempt) -> Vec<String> {
         Some(SignatureRenewal::Renewed) => " (signature renewed)",
         Some(SignatureRenewal::SecretMissing) => " (old signature: secret missing)",
         Some(SignatureRenewal::SecretUnreadable) => " (old signature: secret unreadable)",
+        Some(SignatureRenewal::SecretRevoked) => " (old signature: secret revoked)",
         None => "",
     };
     let mut cells = vec![

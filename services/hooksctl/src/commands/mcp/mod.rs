@@ -6,7 +6,6 @@ mod arguments;
 mod body;
 mod cursor;
 mod polling;
-mod redact;
 mod server;
 mod summary;
 mod tools;

@@ -3,11 +3,13 @@
 use super::report;
 use super::settings::{NewSecret, Settings};
 use crate::args::Global;
+use crate::client::Inspector;
 use crate::error::CommandError;
-use crate::output::confirm::confirm;
+use crate::output::confirm::{confirm, prompt};
 use crate::output::fields::time;
 use crate::output::{counted, note, printable};
-use anyhow::Result;
+use anyhow::{Context as _, Result};
+use hooks_api::push::BulkCancel;
 use hooks_api::sources::{ManagedBy, NewSource, NewSourceSecret, SourceStatus};
 use hooks_core::config::parse_duration;
 use std::time::Duration;
@@ -103,8 +105,14 @@ pub struct SetSecretArgs {
     #[arg(long, value_parser = parse_duration, value_name = "DURATION")]
     overlap: Option<Duration>,
     /// Invalidate the old secret now
+    ///
+    /// Push then no longer renews the signatures of events that only the old secret verifies, because they may be
+    /// forged. The command first shows how many events are undelivered, and on a terminal offers to cancel them.
     #[arg(long, conflicts_with = "overlap")]
     now: bool,
+    /// With --now: cancel the undelivered events
+    #[arg(long, requires = "now", conflicts_with = "overlap")]
+    cancel_undelivered: bool,
 }
 
 pub async fn set_secret(global: &Global, args: SetSecretArgs) -> Result<()> {
@@ -116,11 +124,56 @@ pub async fn set_secret(global: &Global, args: SetSecretArgs) -> Result<()> {
         secret: args.secret.read()?,
         generate_secret: args.secret.generate_secret,
     };
+    let is_now = new.overlap_seconds == Some(0);
+    let cancels = is_now && offer_to_cancel(&inspector, &args).await?;
     let changed = inspector.set_source_secret(&args.name, &new).await?;
     let until = changed.source.previous_secret_expires_at;
     let overlap = until.map(|until| format!("  The previous secret stays valid until {}.", time(until)));
     let details: Vec<String> = overlap.into_iter().chain(report::next_step(&changed.source)).collect();
-    report::print(global, &changed, "Set the secret of", &details)
+    // A generated secret is printed first, so that a later error cannot lose it.
+    report::print(global, &changed, "Set the secret of", &details)?;
+    // Only now can no further event be forged.
+    if cancels {
+        let cancelled = cancel_undelivered(&inspector, &args.name, false).await.context(
+            "the secret is set, but not all events were cancelled: run `hooksctl deliveries cancel --subscription NAME`",
+        )?;
+        note(&format!("Cancelled {}. The events stay stored.", counted(cancelled, "delivery", "deliveries")));
+    }
+    Ok(())
+}
+
+/// Shows how many undelivered events the end of the old secret affects. Returns whether to cancel them. Without a
+/// terminal they stay, because a question must not keep a leaked secret valid.
+async fn offer_to_cancel(inspector: &Inspector, args: &SetSecretArgs) -> Result<bool> {
+    let count = cancel_undelivered(inspector, &args.name, true).await?;
+    if count == 0 {
+        return Ok(args.cancel_undelivered);
+    }
+    let least = if count > BulkCancel::MAX_EXACT_COUNT { "at least " } else { "" };
+    note(&format!(
+        "The subscriptions of {} have {least}{}. If the old secret has leaked, these may be forged.\n\
+         Unless you cancel them, push sends them, but does not renew the provider's signature.",
+        printable(&args.name),
+        counted(count, "undelivered event", "undelivered events"),
+    ));
+    if args.cancel_undelivered {
+        return Ok(true);
+    }
+    let answer = prompt("Cancel them?", false)?;
+    if answer.is_none() {
+        note("To cancel them, run `hooksctl deliveries cancel --subscription NAME` for each subscription.");
+    }
+    Ok(answer == Some(true))
+}
+
+/// Cancels what the subscriptions of a source have not delivered, or only counts it.
+async fn cancel_undelivered(inspector: &Inspector, source: &str, dry_run: bool) -> Result<i64> {
+    let mut count = 0;
+    for subscription in inspector.subscriptions(Some(source)).await? {
+        let request = BulkCancel { subscription: subscription.id, from: None, until: None, dry_run };
+        count += inspector.cancel_deliveries(&request).await?.cancelled;
+    }
+    Ok(count)
 }
 
 /// Delete a managed source

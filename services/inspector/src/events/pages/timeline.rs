@@ -123,6 +123,7 @@ fn attempt_step(subscription: &str, attempt: &Attempt) -> Step {
             ", " (took(attempt.duration_ms))
             @if attempt.late { ", late" }
             @if attempt.signature == Some(SignatureRenewal::Renewed) { ", signature renewed" }
+            @if attempt.signature == Some(SignatureRenewal::SecretRevoked) { ", old signature: secret revoked" }
         }
         @if let Some(body) = &attempt.response { code.response title=(body.0) { (body.0) } }
     };

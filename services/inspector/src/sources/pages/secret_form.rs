@@ -73,6 +73,10 @@ fn overlap_choice(source: &Source) -> Markup {
         legend { "The previous secret" }
         (radio("overlap", "Stays valid for 24 hours", "No event is lost while you switch.", has_worked))
         (radio("now", "Stops working now", "For a secret that is wrong or has leaked.", !has_worked))
+        @if has_worked && source.push_subscriptions > 0 { p.faint {
+            "If it stops now, push no longer renews the signatures of its events. If it has leaked, also "
+            a href=(format!("/deliveries/cancel?source={}", source.name)) { "cancel the pending deliveries" } "."
+        } }
     } }
 }
 

@@ -82,11 +82,11 @@ impl Credentials {
     }
 
     /// The first `limit` bytes of a response body, with `***` in place of the credentials of its request.
-    pub fn masked(&self, body: &[u8], limit: usize, token: Option<&Token>) -> Vec<u8> {
+    pub fn masked(&self, body: &[u8], limit: usize, token: Option<&Token>, others: &Secrets) -> Vec<u8> {
         mask::masked(
             body,
             limit,
-            [Some(&self.secrets), token.map(|token| &token.secrets)].into_iter().flatten(),
+            [Some(&self.secrets), Some(others), token.map(|token| &token.secrets)].into_iter().flatten(),
         )
     }
 }

@@ -60,7 +60,7 @@ impl Client {
         if !scopes.is_empty() {
             form.append_pair("scope", &scopes.join(" "));
         }
-        form.extend_pairs(params);
+        form.extend_pairs(params.iter().map(|(name, value)| (name, value.expose())));
         if *client_auth == ClientAuth::Body {
             form.append_pair("client_id", client_id).append_pair("client_secret", client_secret.expose());
         }
@@ -99,6 +99,8 @@ impl Client {
             && code.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"_-.".contains(&byte));
         let mut secrets = Secrets::default();
         secrets.add(self.settings.client_secret.expose());
+        self.settings.params.values().for_each(|value| secrets.add(value.expose()));
+        secrets.add_query(&self.settings.token_url);
         secrets.add_header(&self.authorization());
         is_code.then(|| secrets.mask(code))
     }

@@ -173,8 +173,9 @@ impl OAuth2 {
     fn errors(&self) -> Vec<FieldError> {
         let (id, secret) = (&self.client_id, self.client_secret.expose());
         let is_scope = |scope: &String| !scope.is_empty() && scope.chars().all(|c| c.is_ascii_graphic());
-        let params = self.params.iter().flat_map(|(name, value)| [name, value]);
-        let bytes = secret.len() + params.chain(&self.scopes).chain([id]).map(String::len).sum::<usize>();
+        let params = self.params.iter().map(|(name, value)| name.len() + value.expose().len());
+        let bytes =
+            id.len() + secret.len() + params.chain(self.scopes.iter().map(String::len)).sum::<usize>();
         let mut errors = failed([
             (id.is_empty(), "oauth2.client_id", "must not be empty"),
             (has_control(id), "oauth2.client_id", NO_CONTROL),

@@ -64,9 +64,9 @@ pub struct OAuth2 {
     pub client_secret: SecretText,
     #[serde(default)]
     pub scopes: Vec<String>,
-    /// More parameters of the token request, such as `audience`.
+    /// More parameters of the token request, such as `audience`. Their values are secrets.
     #[serde(default)]
-    pub params: BTreeMap<String, String>,
+    pub params: BTreeMap<String, SecretText>,
     #[serde(default)]
     pub client_auth: ClientAuth,
 }

@@ -2,9 +2,9 @@
 
 use super::Tool;
 use crate::client::Inspector;
+use crate::commands::mcp::Context;
 use crate::commands::mcp::arguments::Event;
 use crate::commands::mcp::summary::short;
-use crate::commands::mcp::{Context, redact};
 use crate::forwarding::AttemptResult;
 use anyhow::{Context as _, Result, anyhow, ensure};
 use hooks_api::SubscriptionId;
@@ -84,12 +84,11 @@ async fn send(context: &Context, event: &Event) -> Result<Value> {
         .context("ask the user to change the options of `hooksctl mcp`, which fail for this source")?;
     let request = forwarder.request(&message, &body, true, &mut Vec::new()).await?.map_err(not_delivered)?;
     let started = Instant::now();
-    let response = forwarder.send(&request).await;
+    let response = forwarder.send(&request, &message).await;
     let response = response.map_err(|error| not_delivered(AttemptResult::NoResponse(error)))?;
-    let masked = |text: &[u8]| redact::response(text, &request, &message);
-    let mut untrusted = json!({"response": masked(&response.excerpt)});
+    let mut untrusted = json!({"response": String::from_utf8_lossy(&response.excerpt)});
     if let Some(location) = response.head.header("location") {
-        untrusted["location"] = short(&masked(location.as_bytes())).into();
+        untrusted["location"] = short(location).into();
     }
     Ok(json!({
         "event": event.to_string(),

@@ -113,7 +113,7 @@ impl Form {
             (self.line("oauth2.client_id", "Client id", ""))
             (self.password("oauth2.client_secret", "Client secret"))
             (self.line("oauth2.scopes", "Scopes", "Optional. Separate them with spaces."))
-            (self.text("oauth2.params", "Other parameters", "Optional. One per line.", 2, "audience=billing"))
+            (self.text("oauth2.params", "Other parameters", "Optional. One per line. Values are shown as ***.", 2, "audience=billing"))
             (select(name, "Send id and secret in", "Most servers expect the header.", &ways, self.value(name)))
         }
     }

@@ -18,7 +18,7 @@ pub enum Kind {
     Words,
     /// Lines of `Name: value`, whose values are secret.
     Headers,
-    /// Lines of `name=value`.
+    /// Lines of `name=value`, whose values are secret.
     Parameters,
 }
 
@@ -129,11 +129,8 @@ impl Kind {
             Kind::Secret if text.trim() != MASK => String::new(),
             Kind::Certificate if text.contains("PRIVATE KEY") => String::new(),
             Kind::Url => without_user(text),
-            Kind::Headers => text.split_inclusive('\n').map(without_header_value).collect(),
-            Kind::Parameters => text
-                .split_inclusive('\n')
-                .filter(|line| !line.trim_start().starts_with("client_secret"))
-                .collect(),
+            Kind::Headers => text.split_inclusive('\n').map(|line| without_value(line, ": ")).collect(),
+            Kind::Parameters => text.split_inclusive('\n').map(|line| without_value(line, "=")).collect(),
             Kind::Text | Kind::Words | Kind::Secret | Kind::Certificate => text.to_owned(),
         }
     }
@@ -156,11 +153,11 @@ fn read_lines(field: &str, text: &str, separator: char, form: &str) -> Result<Va
 }
 
 /// Keeps the number of lines, because errors refer to them.
-fn without_header_value(line: &str) -> String {
+fn without_value(line: &str, separator: &str) -> String {
     let is_name = |name: &str| name.trim().chars().all(|c| c.is_ascii_graphic());
-    match line.split_once(':') {
+    match line.split_once(separator.trim_end()) {
         Some((name, value)) if is_name(name) && ["", MASK].contains(&value.trim()) => line.to_owned(),
-        Some((name, _)) if is_name(name) => format!("{name}: \n"),
+        Some((name, _)) if is_name(name) => format!("{name}{separator}\n"),
         _ => "\n".to_owned(),
     }
 }

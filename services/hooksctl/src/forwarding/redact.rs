@@ -1,5 +1,6 @@
 //! Masks credentials that a handler repeats in its response, as debug pages do.
 
+use crate::client::receiver::TargetResponse;
 use crate::client::stream::Message;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -9,16 +10,22 @@ use hooks_verify::mask::Secrets;
 /// Masking shorter values would damage ordinary words.
 const MIN_SECRET_BYTES: usize = 6;
 
-/// The start of a response as text, without the values of the request's headers and query.
+/// Masks the values of the request's headers and query in what is shown of a response: its body and `Location`.
 ///
 /// Any header can hold a credential, also one of `--header`. So only known ones stay visible.
-pub fn response(excerpt: &[u8], request: &Request, event: &Message) -> String {
+pub fn response(response: &mut TargetResponse, request: &Request, event: &Message) {
     let headers = request.headers.iter().filter(|(name, _)| !is_public(name));
     let headers = headers.map(|(_, value)| String::from_utf8_lossy(value).into_owned());
     let query = request.target.split_once('?').map_or("", |(_, query)| query);
     let parameters = url::form_urlencoded::parse(query.as_bytes()).map(|(_, value)| value.into_owned());
     let is_secret = |value: &String| *value != event.delivery_id && Some(value) != event.event_type.as_ref();
-    masked(&String::from_utf8_lossy(excerpt), headers.chain(parameters).filter(is_secret))
+    let secrets = secrets(headers.chain(parameters).filter(is_secret));
+    response.excerpt = secrets.mask(&String::from_utf8_lossy(&response.excerpt)).into_bytes();
+    for (_, value) in
+        response.head.headers.iter_mut().filter(|(name, _)| name.eq_ignore_ascii_case("location"))
+    {
+        *value = secrets.mask(value);
+    }
 }
 
 fn is_public(header: &[u8]) -> bool {
@@ -39,11 +46,11 @@ fn parts(value: &str) -> Vec<String> {
     [value, token, user, password].into_iter().chain(cookies).map(str::to_owned).collect()
 }
 
-fn masked(text: &str, values: impl Iterator<Item = String>) -> String {
+fn secrets(values: impl Iterator<Item = String>) -> Secrets {
     let mut secrets = Secrets::default();
     let parts = values.flat_map(|value| parts(&value));
     parts.filter(|part| part.len() >= MIN_SECRET_BYTES).for_each(|part| secrets.add(&part));
-    secrets.mask(text)
+    secrets
 }
 
 #[cfg(test)]
@@ -52,7 +59,8 @@ mod tests {
 
     #[test]
     fn whole_encoded_and_cut_secrets_are_masked() {
-        let mask = |text| masked(text, ["Bearer open/sesame-42".to_owned(), "eu".to_owned()].into_iter());
+        let mask =
+            |text| secrets(["Bearer open/sesame-42".to_owned(), "eu".to_owned()].into_iter()).mask(text);
         assert_eq!(mask("got Bearer open/sesame-42 in eu"), "got *** in eu");
         assert_eq!(mask("open%2Fsesame-42, open/sesame-42."), "***, ***.");
         assert_eq!(mask("é token=open/sesa"), "é token=***");
