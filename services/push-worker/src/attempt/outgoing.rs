@@ -4,8 +4,9 @@ use crate::attempt::credentials::{Credentials, Token};
 use crate::attempt::sender::Outgoing;
 use hooks_api::FieldError;
 use hooks_api::push::settings::Settings;
-use hooks_core::Secret;
 use hooks_core::event::Event;
+use hooks_core::{ExposeSecret as _, Secret};
+use hooks_http1::Request;
 use hooks_outgoing::{Draft, Label, Plan, Signing};
 use hooks_verify::Locations;
 use hooks_verify::mask::Secrets;
@@ -84,14 +85,6 @@ impl Shape {
             .map_err(|error| format!("preserve_path cannot be applied: {error}").into())
     }
 
-    /// The credentials of the event's sender that a request has. Members see responses, which may repeat them.
-    pub fn forwarded_secrets(&self, Outgoing { request, .. }: &Outgoing) -> Secrets {
-        match self.plan.forward_credentials || self.plan.keep_proxy_headers {
-            true => self.locations.secrets_in(&request.target, &request.headers),
-            false => Secrets::default(),
-        }
-    }
-
     /// Adds credentials and signatures. Errors contain the name of the invalid part, but not its value.
     pub fn finish(
         &self,
@@ -105,6 +98,19 @@ impl Shape {
         let finished = draft.finish(&self.event(event), &self.plan, bearer, label, now);
         let (url, request) = finished.map_err(|error| error.to_string())?;
         Ok(Outgoing { url, request, tls: self.credentials.tls.clone(), erasure_check: None })
+    }
+
+    /// The secrets in a request besides those of [`Credentials`]: the sender's, and the signing secret, which some schemes
+    /// send as it is. Members see responses, which may repeat them.
+    pub fn other_secrets(&self, request: &Request) -> Secrets {
+        let mut secrets = match self.plan.forward_credentials || self.plan.keep_proxy_headers {
+            true => self.locations.secrets_in(&request.target, &request.headers),
+            false => Secrets::default(),
+        };
+        if self.plan.signing.is_some() {
+            self.plan.secrets.iter().for_each(|secret| secrets.add(secret.expose_secret()));
+        }
+        secrets
     }
 }
 
