@@ -30,6 +30,15 @@ create table hooks_relay.sessions (
 create index sessions_by_user on hooks_relay.sessions (user_id);
 create index sessions_expiry on hooks_relay.sessions (expires_at);
 
+-- The browsers that have signed in to an account. Each has its own limit on wrong passwords. Its cookie grants nothing
+-- else, and only the cookie's SHA-256 is stored.
+create table hooks_relay.known_browsers (
+    user_id uuid not null references hooks_relay.users (id) on delete cascade,
+    secret_hash bytea not null check (length(secret_hash) = 32),
+    signed_in_at timestamptz not null default now(),
+    primary key (user_id, secret_hash)
+);
+
 -- Tokens --------------------------------------------------------------------------------------------------------------
 
 create table hooks_relay.tokens (

@@ -93,6 +93,7 @@ grant insert on hooks_relay.audit to PREFIX_push_worker;
 grant select, insert, update on hooks_relay.users, hooks_relay.invites, hooks_relay.pairings to PREFIX_inspector;
 grant select, insert, update, delete on hooks_relay.sessions, hooks_relay.idempotency_keys, hooks_relay.rate_limits
     to PREFIX_inspector;
+grant select, insert, update, delete on hooks_relay.known_browsers to PREFIX_inspector;
 grant select, insert, delete on hooks_relay.search_terms to PREFIX_inspector;
 grant select, insert on hooks_relay.samples to PREFIX_inspector;
 

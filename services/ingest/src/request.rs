@@ -4,6 +4,7 @@ use crate::head::Parsed;
 use crate::side_tasks::rejected::MAX_EXAMINED_BYTES;
 use actix_web::HttpRequest;
 use actix_web::web::Bytes;
+use hooks_core::cookies;
 use hooks_core::event::Header;
 use hooks_verify::{OwnedRequest, Request};
 use std::net::IpAddr;
@@ -17,14 +18,16 @@ pub struct Incoming {
     pub remote_addr: Option<IpAddr>,
 }
 
+/// Leaves out the inspector's cookies, so that nothing can store, show or repeat them.
 pub fn incoming(request: &HttpRequest, body: Bytes, remote_addr: Option<IpAddr>) -> Incoming {
     let headers = request.headers().iter();
+    let mut headers: Vec<Header> =
+        headers.map(|(name, value)| (name.as_str().as_bytes().to_vec(), value.as_bytes().to_vec())).collect();
+    cookies::remove_reserved(&mut headers);
     Incoming {
         method: request.method().as_str().to_owned(),
         target: request.uri().path_and_query().map_or("/", |target| target.as_str()).to_owned(),
-        headers: headers
-            .map(|(name, value)| (name.as_str().as_bytes().to_vec(), value.as_bytes().to_vec()))
-            .collect(),
+        headers,
         body,
         remote_addr,
     }

@@ -7,6 +7,7 @@ pub mod backoff;
 pub mod captured;
 pub mod clock;
 pub mod config;
+pub mod cookies;
 pub mod day;
 pub mod db;
 pub mod dev;

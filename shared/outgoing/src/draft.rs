@@ -1,6 +1,7 @@
 //! Builds the request to a receiver: [`Draft::new`], then [`Draft::transform`] if there is a script, then
 //! [`Draft::finish`].
 
+use crate::overrides::is_override_header;
 use crate::plan::{CREDENTIAL_HEADERS, Event, Label, Plan};
 use crate::script::{Input, Outcome, Run, Runner, Transformed};
 use crate::signing::{Signing, hooks_signature};
@@ -162,8 +163,13 @@ fn stored_headers(event: &Event<'_>, plan: &Plan) -> Vec<Header> {
         CREDENTIAL_HEADERS.iter().any(|known| name.eq_ignore_ascii_case(known.as_bytes()))
             || locations.is_credential_header(name)
     };
+    // The receiver needs the headers of the scheme for its own check.
+    let is_of_scheme = |name: &[u8]| {
+        locations.scheme_headers.iter().any(|known| name.eq_ignore_ascii_case(known.as_bytes()))
+    };
     let is_sent = |name: &[u8]| {
         (plan.forward_credentials || !is_credential(name))
+            && (is_of_scheme(name) || !is_override_header(name))
             && (plan.keep_proxy_headers || !locations.is_added_by_proxy(name, event.headers))
     };
     forwarded_headers(&headers).filter(|(name, _)| is_sent(name)).cloned().collect()

@@ -2,6 +2,7 @@
 #![warn(missing_docs)]
 
 mod draft;
+mod overrides;
 mod plan;
 pub mod script;
 mod signing;

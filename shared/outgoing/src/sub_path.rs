@@ -1,5 +1,6 @@
 //! Appends the path and query of an event to the URL of its receiver.
 
+use crate::overrides::is_override_parameter;
 use hooks_verify::mask::MASK;
 use percent_encoding::percent_decode_str;
 use url::{Url, form_urlencoded};
@@ -45,8 +46,8 @@ impl SubPath {
         Self { path: rest.map(|rest| format!("/{rest}")).unwrap_or_default(), query: kept.join("&") }
     }
 
-    /// Returns `url` with this path and query appended. The parameters of `url` win. Nothing is decoded, and only
-    /// characters that a URL cannot contain are encoded.
+    /// Returns `url` with this path and query appended. The parameters of `url` win, and those that override the method
+    /// are omitted. Nothing is decoded, and only characters that a URL cannot contain are encoded.
     ///
     /// # Errors
     /// When the path could lead outside that of `url`.
@@ -61,7 +62,9 @@ impl SubPath {
         // The URL parser would drop these characters, which could change a name after it was compared.
         let query = self.query.replace('\t', "%09").replace('\n', "%0A").replace('\r', "%0D");
         let is_new = |pair: &&str| !pairs(own).any(|known| overrides(&name(pair), &name(known)));
-        let added: Vec<&str> = pairs(&query).filter(is_new).collect();
+        // Some servers also separate parameters with `;`.
+        let keeps_method = |pair: &&str| !pair.split(';').any(|part| is_override_parameter(&name(part)));
+        let added: Vec<&str> = pairs(&query).filter(is_new).filter(keeps_method).collect();
         if !added.is_empty() {
             joined.set_query(Some(&pairs(own).chain(added).collect::<Vec<_>>().join("&")));
         }
@@ -123,6 +126,12 @@ mod tests {
             ("/in", "http://relay/ingest/shop/eu?x=1#top", "/in/eu?x=1"),
             ("/in?a=1", "/publish/shop", "/in?a=1"),
             ("/in", "/ingest/shop/a..b?token=***&x=../y", "/in/a..b?x=../y"),
+            ("/in", "/ingest/shop?_method=PUT&%5FMethod=PUT&+.method=PUT&_method[]=PUT&a;_method=PUT", "/in"),
+            (
+                "/in?_method=PUT",
+                "/ingest/shop?method=a&pay_method=b",
+                "/in?_method=PUT&method=a&pay_method=b",
+            ),
             ("/in?id=1", "/ingest/shop?id=2&%69d=3&ID=4&id[]=5&ids=6&ids=7", "/in?id=1&ids=6&ids=7"),
         ] {
             assert_eq!(joined(base, target).as_deref(), Ok(expected));

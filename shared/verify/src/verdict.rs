@@ -3,6 +3,7 @@
 use crate::Secret;
 use sha2::{Digest as _, Sha256};
 use std::fmt;
+use std::time::Duration;
 use time::OffsetDateTime;
 
 /// The result of verifying a request.
@@ -38,6 +39,9 @@ pub struct Verified {
     pub event_type: Option<String>,
     /// `None` if the scheme cannot tell a retry from another event with the same body.
     pub dedupe: Option<Dedupe>,
+    /// For how long a request with the same `dedupe` must count as a duplicate, whatever the caller's own window is.
+    /// Set if a reader could otherwise use the signature again. It covers the time in which the signature is valid.
+    pub min_dedupe_window: Option<Duration>,
     /// How to treat another request with the same id.
     pub duplicate_policy: DuplicatePolicy,
     /// Whether a person is waiting for the response, so that the request is useless later.
@@ -251,6 +255,8 @@ pub struct Summary {
     pub duplicate_policy: DuplicatePolicy,
     /// Whether equal bodies are duplicates if there is neither an id nor a signed time.
     pub unique_bodies: bool,
+    /// Whether the id is a one-time token, so that a second request with it is a duplicate while its signature is valid.
+    pub has_one_time_token: bool,
     /// Whether a person waits for the response.
     pub is_interactive: bool,
     /// The kinds of handshake that get a response.

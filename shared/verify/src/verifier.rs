@@ -236,7 +236,8 @@ fn first_applicable(schemes: &[Scheme], view: &View<'_>, now: OffsetDateTime) ->
     })
 }
 
-/// Every part must succeed. The event's id, time and type each come from the first part that has one.
+/// Every part must succeed. The event's id, time and type each come from the first part that has one, but a
+/// one-time token precedes other ids.
 /// A part may respond to a handshake once all parts before it have succeeded.
 fn all(parts: &[Tree<Scheme>], view: &View<'_>, now: OffsetDateTime) -> Verdict {
     let mut first: Option<Verified> = None;
@@ -246,12 +247,16 @@ fn all(parts: &[Tree<Scheme>], view: &View<'_>, now: OffsetDateTime) -> Verdict 
             other => return other,
         };
         let earlier = first.unwrap_or_else(|| verified.clone());
+        let keeps_id = match (earlier.min_dedupe_window, verified.min_dedupe_window) {
+            (None, Some(_)) => false,
+            _ => earlier.dedupe.is_some(),
+        };
         first = Some(Verified {
             is_interaction: earlier.is_interaction || verified.is_interaction,
             timestamp: earlier.timestamp.or(verified.timestamp),
             scheme: earlier.scheme.or(verified.scheme),
             event_type: earlier.event_type.clone().or(verified.event_type.clone()),
-            ..if earlier.dedupe.is_some() { earlier } else { verified }
+            ..if keeps_id { earlier } else { verified }
         });
     }
     match first {

@@ -7,7 +7,7 @@ use serde_json::json;
 
 const PROXIED: [(&str, &str); 7] = [
     ("X-Original-Uri", "/ingest/door?auth=key-of-the-source"),
-    ("X-Envoy-Original-Path", "/ingest/door?auth=key-of-the-source"),
+    ("X-Gateway-Target", "/ingest/door?auth=key-of-the-source"),
     ("Cf-Access-Client-Secret", "secret-of-the-proxy"),
     ("CF-Connecting-IP", "192.0.2.1"),
     ("CDN-Loop", "cloudflare"),
@@ -32,7 +32,7 @@ async fn headers_of_proxies_are_left_out_or_masked() {
     for request in relay.receiver.wait_for(4, TIMEOUT).await {
         let path = request.path();
         for (name, _) in PROXIED {
-            let is_sent = path.ends_with("kept") || name.starts_with("X-Envoy");
+            let is_sent = (path.ends_with("kept") && name != "X-Original-Uri") || name == "X-Gateway-Target";
             assert_eq!(request.header(name).is_some(), is_sent, "{path}: {name}");
             assert!(!request.header(name).unwrap_or_default().contains(KEY), "{path}: {name}");
         }

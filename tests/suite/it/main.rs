@@ -30,6 +30,7 @@ mod reference;
 mod rejections;
 mod relay;
 mod reload;
+mod reposts;
 mod restore;
 mod rights;
 mod same_request;

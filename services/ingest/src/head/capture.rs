@@ -1,6 +1,7 @@
 //! Chooses the head to store: the raw one if it agrees with what actix parsed, otherwise the parsed one.
 
 use super::tap::MAX_HEADERS;
+use hooks_core::cookies;
 use hooks_core::event::Header;
 
 /// The head as actix parsed it. Verification uses only this one.
@@ -40,8 +41,10 @@ fn exact(raw: &[u8], parsed: &Parsed<'_>) -> Option<CapturedHead> {
     if !same_target(target, parsed.target) {
         return None;
     }
-    let headers: Vec<Header> =
+    let mut headers: Vec<Header> =
         request.headers.iter().map(|h| (h.name.as_bytes().to_vec(), trim(h.value).to_vec())).collect();
+    // The parsed head no longer has them.
+    cookies::remove_reserved(&mut headers);
     (folded(&headers) == folded(parsed.headers)).then(|| CapturedHead {
         target: target.as_bytes().to_vec(),
         headers,

@@ -5,7 +5,8 @@ use crate::sources::ReadySource;
 use actix_web::http::header::{HeaderName, HeaderValue};
 use bytes::Bytes;
 use hooks_api::FieldError;
-use hooks_core::event::encode_headers;
+use hooks_core::cookies;
+use hooks_core::event::{Header, encode_headers};
 use hooks_verify::{Dedupe, DuplicatePolicy};
 use serde_json::value::RawValue;
 use serde_json::{Map, Value};
@@ -50,7 +51,10 @@ impl Published {
             return Err(format!("the event has {size} bytes, but this source takes at most {limit}").into());
         }
         let content_type = if source.envelope { "application/json" } else { &self.content_type };
-        let headers = headers(content_type, &self.headers)?;
+        let headers = headers(content_type, &self.headers)?.into_iter();
+        let mut headers: Vec<Header> = headers.map(|(name, value)| (name.into(), value.into())).collect();
+        // An application on the inspector's host may pass on the headers that it got from a browser.
+        cookies::remove_reserved(&mut headers);
         // Duplicates are compared on the data, because their envelopes have different times.
         let mut body_sha256 = Sha256::digest(&self.body).into();
         let dedupe = self.key.as_ref().map(|key| Dedupe::Ids(vec![key.clone(), self.event_type.clone()]));

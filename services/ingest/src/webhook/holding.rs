@@ -15,9 +15,7 @@ pub fn until(
     checked: &Checked,
     verified: &Verified,
 ) -> Option<OffsetDateTime> {
-    let (dedupe, DedupeWindow::For(window)) =
-        recognised_by(source, verified.dedupe.as_ref(), &checked.incoming)?
-    else {
+    let (dedupe, DedupeWindow::For(window)) = recognised_by(source, verified, &checked.incoming)? else {
         return None;
     };
     // A retry is signed anew, so the signed content does not identify it. The user of an interaction has seen an error.

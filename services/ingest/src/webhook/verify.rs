@@ -53,11 +53,16 @@ fn type_in_encoded_body(source: &ReadySource, incoming: &Incoming) -> Option<Str
 /// What makes a later request a duplicate of this one, and for how long.
 pub fn recognised_by<'a>(
     source: &ReadySource,
-    from_scheme: Option<&'a Dedupe>,
+    verified: &'a Verified,
     incoming: &Incoming,
 ) -> Option<(Cow<'a, Dedupe>, DedupeWindow)> {
-    let from_scheme = from_scheme.filter(|_| source.dedupe_window != DedupeWindow::Off);
-    from_scheme.map(|dedupe| (Cow::Borrowed(dedupe), source.dedupe_window)).or_else(|| {
+    let window = match (source.dedupe_window, verified.min_dedupe_window) {
+        (window, None) => window,
+        (DedupeWindow::Off, Some(least)) => DedupeWindow::For(least),
+        (DedupeWindow::For(own), Some(least)) => DedupeWindow::For(own.max(least)),
+    };
+    let from_scheme = verified.dedupe.as_ref().filter(|_| window != DedupeWindow::Off);
+    from_scheme.map(|dedupe| (Cow::Borrowed(dedupe), window)).or_else(|| {
         let key = header(&incoming.headers, "idempotency-key").filter(|key| !key.is_empty())?;
         Some((Cow::Owned(Dedupe::Key(key.to_vec())), source.key_window()))
     })
@@ -111,7 +116,7 @@ impl Ingest {
             tap.give_up();
         }
         let event_id = ids::event_id(self.clock.now());
-        let dedupe = recognised_by(source, verified.dedupe.as_ref(), &incoming);
+        let dedupe = recognised_by(source, &verified, &incoming);
         let dedupe = dedupe.as_ref().map(|(dedupe, window)| (dedupe.as_ref(), *window));
         let (dedupe_key, window_seconds) =
             identity(dedupe, verified.duplicate_policy, &body_sha256, &event_id);

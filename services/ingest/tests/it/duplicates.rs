@@ -261,3 +261,89 @@ async fn github_redelivery_redelivers_the_event() {
         assert_eq!(replays().await, (expected, 2, expected));
     }
 }
+
+/// Sources whose signature does not cover the body.
+const WITHOUT_BODY: &str = "
+sources:
+  mail: {verifier: mailgun, secret: s3cret-of-the-tests, dedupe_window: 'off'}
+  brief: {verifier: mailgun, secret: s3cret-of-the-tests, dedupe_window: 1s}
+  timeless:
+    verifier: {type: hmac, signature: 'header:X-Signature', signed: '{timestamp}{id}', id: 'header:X-Id',
+      timestamp: {from: 'header:X-Time', max_age: null}}
+    secret: s3cret-of-the-tests
+    dedupe_window: 'off'
+  last:
+    verifier: {type: hmac, signature: 'header:X-Signature', signed: '{id}{timestamp}', id: 'header:X-Id',
+      timestamp: {from: 'header:X-Time'}, duplicates: any_body}
+    secret: s3cret-of-the-tests
+  reused:
+    verifier: {type: hmac, signature: 'header:X-Signature', signed: '{timestamp}', id: 'header:X-Id',
+      timestamp: {from: 'header:X-Time'}}
+    secret: s3cret-of-the-tests
+";
+
+fn signature(text: &str) -> String {
+    hex::encode(sign::hmac_sha256(SECRET.as_bytes(), text.as_bytes()))
+}
+
+fn mail(time: i64, token: &str, event: &str) -> String {
+    let signature = signature(&format!("{time}{token}"));
+    let proof = format!(r#"{{"timestamp":"{time}","token":"{token}","signature":"{signature}"}}"#);
+    format!(r#"{{"signature":{proof},"event-data":{{"event":"{event}"}}}}"#)
+}
+
+#[tokio::test]
+async fn mailgun_token_is_stored_once_whatever_the_window() {
+    let stage = Stage::with(WITHOUT_BODY).await;
+    stage.create_past_days().await;
+    let (time, none) = (now(), Vec::new());
+    let form = vec![("Content-Type".to_owned(), "application/x-www-form-urlencoded".to_owned())];
+    for source in ["mail", "brief"] {
+        assert_eq!(sequence(&stage.post(source, &none, mail(time, "7ab", "opened").as_bytes()).await), 1);
+        // A signature can be valid for two days, because its time may be a day ahead.
+        age(&stage, source, "47 hours").await;
+        let forged = mail(time, "7ab", "failed");
+        let fields = format!("timestamp={time}&token=%37ab&signature={}", signature(&format!("{time}7ab")));
+        for (headers, body) in [
+            (&none, forged.clone()),
+            (&none, forged.replace(r#""7ab""#, r#""\u0037ab""#)),
+            (&none, mail(time - 1, "7ab", "failed")),
+            (&form, fields),
+        ] {
+            let response = stage.post(source, headers, body.as_bytes()).await;
+            assert_eq!((response.status, sequence(&response)), (200, 1), "{source}: {body}");
+        }
+        // These are duplicates or are rejected.
+        for body in [
+            forged.replace(r#"","token":"7ab""#, r#"7","token":"ab""#),
+            forged.replace(r#""token":"7ab""#, r#""token":"new","token":"7ab""#),
+            forged.replace(r#""token":"7ab""#, r#""token":"7ab","token":"new""#),
+        ] {
+            stage.post(source, &none, body.as_bytes()).await;
+        }
+        assert_eq!(stage.count(source).await, 1, "{source}");
+        assert_eq!(sequence(&stage.post(source, &none, mail(time, "8ab", "opened").as_bytes()).await), 2);
+    }
+}
+
+#[tokio::test]
+async fn custom_scheme_drops_events_only_by_a_signed_id() {
+    let stage = Stage::with(WITHOUT_BODY).await;
+    let time = now().to_string();
+    let send = async |source: &str, signed: &str, time: &str, id: &str, body: &str| {
+        let headers =
+            [("X-Signature", signature(signed)), ("X-Time", time.to_owned()), ("X-Id", id.to_owned())];
+        let headers = headers.map(|(name, value)| (name.to_owned(), value)).to_vec();
+        sequence(&stage.post(source, &headers, body.as_bytes()).await)
+    };
+    // A digit that moves between time and id leaves the signed text as it is.
+    let signed = format!("{time}7a");
+    assert_eq!(send("timeless", &signed, &time, "7a", "genuine").await, 1);
+    assert_eq!(send("timeless", &signed, &format!("{time}7"), "a", "forged").await, 1);
+    let signed = format!("a0{time}");
+    assert_eq!(send("last", &signed, &time, "a0", "genuine").await, 1);
+    assert_eq!(send("last", &signed, &format!("0{time}"), "a", "forged").await, 1);
+    // All events of one second have this signature.
+    assert_eq!(send("reused", &time, &time, "a", "first").await, 1);
+    assert_eq!(send("reused", &time, &time, "b", "second").await, 2);
+}

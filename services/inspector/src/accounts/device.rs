@@ -80,8 +80,13 @@ pub enum Poll {
 
 pub async fn poll(state: &State, incoming: &Incoming, device_code: &str) -> Result<Poll, Error> {
     let db = state.connection().await?;
-    rate_limit::take(&db, rate_limit::DEVICE_POLL, &rate_limit::address_key(incoming.origin.address)).await?;
     let hash = Sha256::digest(device_code.as_bytes()).to_vec();
+    // A stranger at the same address must not use up the polls of a pairing.
+    let poller = match store::pairings::lock_by_device(&db, &hash).await? {
+        Some(pairing) => pairing.id.to_string(),
+        None => rate_limit::address_key(incoming.origin.address),
+    };
+    rate_limit::take(&db, rate_limit::DEVICE_POLL, &poller).await?;
     transaction(&db, async {
         let pairing =
             store::pairings::lock_by_device(&db, &hash).await?.ok_or(Error::NotFound("device code"))?;
@@ -151,7 +156,8 @@ pub async fn approve(
             "this account has no password; set one under Account first",
         ));
     }
-    let is_correct = state.hasher.verify(password, stored.as_ref().map(|(_, hash)| hash.as_str())).await?;
+    let hash = stored.as_ref().map(|(_, hash)| hash.as_str());
+    let is_correct = state.hasher.verify(password::Requester::Known, password, hash).await?;
     let db = state.connection().await?;
     if !is_correct {
         let entry = Entry::new("device_pairing.approve", "device_pairing:(wrong password)").rejected();

@@ -38,9 +38,10 @@ pub async fn sign_in(
 ) -> Result<Option<SignedIn>, Error> {
     let links = links(state, incoming)?;
     let db = state.connection().await?;
-    rate_limit::take(&db, rate_limit::LOGIN_ADDRESS, &rate_limit::address_key(incoming.origin.address))
-        .await?;
     if !links.consume(code) {
+        // Only failures are limited, because strangers who come through a tunnel have the developer's address.
+        rate_limit::take(&db, rate_limit::LOGIN_ADDRESS, &rate_limit::address_key(incoming.origin.address))
+            .await?;
         let entry = Entry::new("session.create", "sign-in link").rejected();
         record(&db, &Caller::default().actor(&incoming.origin), entry).await?;
         return Ok(None);

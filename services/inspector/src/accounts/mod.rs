@@ -3,6 +3,7 @@
 pub mod api;
 pub mod device;
 pub mod invites;
+mod known_browser;
 pub mod login_link;
 pub(crate) mod pages;
 pub mod password;
@@ -24,7 +25,8 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use hooks_core::token;
 use rand::RngCore;
 
-pub const SESSION_COOKIE: &str = "hooks_session";
+/// The name of the session cookie, after the reserved prefix.
+pub const SESSION_COOKIE: &str = "session";
 
 /// 32 random bytes as text, for session secrets and device codes.
 pub fn random_text() -> String {

@@ -6,21 +6,36 @@ use argon2::password_hash::{PasswordHash, PasswordHasher, PasswordVerifier, Salt
 use argon2::{Algorithm, Argon2, Params, Version};
 use hooks_api::ErrorCode;
 use std::sync::{Arc, OnceLock};
+use std::time::Duration;
 use tokio::sync::Semaphore;
+use tokio::time::timeout;
 
-/// Concurrent hashes. Each takes 19 MiB.
-const MAX_CONCURRENT: usize = 2;
+/// A request has timed out by then. Without this limit, the queue would grow for as long as an attack lasts.
+const MAX_WAIT: Duration = Duration::from_secs(30);
 /// The stored hash of an account without a password. No password matches it.
 pub const NONE: &str = "!";
 const MIN_LENGTH: usize = 12;
 const MAX_LENGTH: usize = 256;
 
+/// Whose password is checked. Each kind has its own queue, so that strangers cannot delay users.
+#[derive(Debug, Clone, Copy)]
+pub enum Requester {
+    /// Has proved nothing yet.
+    Stranger,
+    /// Has a session, a token, an invite, or the cookie of a known browser.
+    Known,
+}
+
+/// Computes one hash at a time for each kind of [`Requester`]. A hash takes 19 MiB.
 #[derive(Debug, Clone)]
-pub struct Hasher(Arc<Semaphore>);
+pub struct Hasher {
+    strangers: Arc<Semaphore>,
+    known: Arc<Semaphore>,
+}
 
 impl Default for Hasher {
     fn default() -> Self {
-        Self(Arc::new(Semaphore::new(MAX_CONCURRENT)))
+        Self { strangers: Arc::new(Semaphore::new(1)), known: Arc::new(Semaphore::new(1)) }
     }
 }
 
@@ -35,18 +50,24 @@ fn hash_now(password: &str) -> Option<String> {
 }
 
 impl Hasher {
+    /// Hashes a new password. Only for known requesters.
     pub async fn hash(&self, password: &str) -> Result<String, Error> {
         let password = password.to_owned();
-        self.off_thread(move || hash_now(&password)).await?.ok_or(Error::Internal)
+        self.off_thread(Requester::Known, move || hash_now(&password)).await?.ok_or(Error::Internal)
     }
 
     /// Whether the password matches the stored hash. If there is none, a dummy hash is checked, so that response times
     /// do not reveal which accounts exist.
-    pub async fn verify(&self, password: &str, stored: Option<&str>) -> Result<bool, Error> {
+    pub async fn verify(
+        &self,
+        requester: Requester,
+        password: &str,
+        stored: Option<&str>,
+    ) -> Result<bool, Error> {
         static DUMMY: OnceLock<String> = OnceLock::new();
         let stored = stored.filter(|hash| *hash != NONE);
         let (password, stored) = (password.to_owned(), stored.map(str::to_owned));
-        self.off_thread(move || {
+        self.off_thread(requester, move || {
             let known = stored.is_some();
             let stored = stored.unwrap_or_else(|| {
                 DUMMY.get_or_init(|| hash_now("nobody has this").unwrap_or_default()).clone()
@@ -59,9 +80,15 @@ impl Hasher {
 
     async fn off_thread<T: Send + 'static>(
         &self,
+        requester: Requester,
         work: impl FnOnce() -> T + Send + 'static,
     ) -> Result<T, Error> {
-        let _permit = self.0.acquire().await.map_err(|_| Error::Internal)?;
+        let queue = match requester {
+            Requester::Stranger => &self.strangers,
+            Requester::Known => &self.known,
+        };
+        let turn = timeout(MAX_WAIT, queue.acquire()).await.map_err(|_| Error::Unavailable)?;
+        let _permit = turn.map_err(|_| Error::Internal)?;
         tokio::task::spawn_blocking(work).await.map_err(|_| Error::Internal)
     }
 }
@@ -91,10 +118,27 @@ mod tests {
         let hasher = Hasher::default();
         let stored = hasher.hash("correct horse battery").await.expect("a hash");
         assert!(stored.starts_with("$argon2id$v=19$m=19456,t=2,p=1$"), "{stored}");
-        assert!(hasher.verify("correct horse battery", Some(&stored)).await.expect("checked"));
-        assert!(!hasher.verify("wrong horse battery", Some(&stored)).await.expect("checked"));
-        assert!(!hasher.verify("nobody has this", None).await.expect("checked"));
-        assert!(!hasher.verify(NONE, Some(NONE)).await.expect("checked"));
+        assert!(
+            hasher
+                .verify(Requester::Stranger, "correct horse battery", Some(&stored))
+                .await
+                .expect("checked")
+        );
+        assert!(
+            !hasher.verify(Requester::Stranger, "wrong horse battery", Some(&stored)).await.expect("checked")
+        );
+        assert!(!hasher.verify(Requester::Stranger, "nobody has this", None).await.expect("checked"));
+        assert!(!hasher.verify(Requester::Stranger, NONE, Some(NONE)).await.expect("checked"));
+    }
+
+    #[tokio::test]
+    async fn known_requesters_do_not_wait_for_strangers() {
+        let hasher = Hasher::default();
+        let _attack = hasher.strangers.acquire().await.expect("the turn of the strangers");
+        let stored = hasher.hash("correct horse battery").await.expect("a hash");
+        assert!(
+            hasher.verify(Requester::Known, "correct horse battery", Some(&stored)).await.expect("checked")
+        );
     }
 
     #[test]

@@ -17,9 +17,13 @@ pub struct Limit {
 pub const LOGIN_ADDRESS: Limit = Limit { name: "login-address", burst: 20, seconds: 12 };
 /// Counts only failures, because a success returns its attempt.
 pub const LOGIN_ACCOUNT: Limit = Limit { name: "login-account", burst: 8, seconds: 60 };
+/// Replaces [`LOGIN_ADDRESS`] for a browser that has signed in to the account before. Strangers may share its address.
+pub const LOGIN_BROWSER: Limit = Limit { name: "login-browser", ..LOGIN_ADDRESS };
+/// Replaces [`LOGIN_ACCOUNT`] for such a browser.
+pub const LOGIN_BROWSER_FAILURES: Limit = Limit { name: "login-browser-failures", ..LOGIN_ACCOUNT };
 pub const SIGNUP_ADDRESS: Limit = Limit { name: "signup-address", burst: 10, seconds: 30 };
 pub const DEVICE_START: Limit = Limit { name: "device-start", burst: 10, seconds: 6 };
-/// A command line polls every five seconds.
+/// For each pairing, and for unknown codes of each address. A command line polls every five seconds.
 pub const DEVICE_POLL: Limit = Limit { name: "device-poll", burst: 60, seconds: 1 };
 pub const DEVICE_APPROVE: Limit = Limit { name: "device-approve", burst: 10, seconds: 6 };
 

@@ -1,8 +1,10 @@
 //! Browser sessions. The cookie is `<id>.<secret>`, and the database stores a hash of the secret. Every sign-in creates
 //! a new session and ends the one whose cookie came along. This prevents session fixation.
 
+use super::password::Requester;
+use super::rate_limit::{LOGIN_ACCOUNT, LOGIN_ADDRESS, LOGIN_BROWSER, LOGIN_BROWSER_FAILURES};
 use super::store::sessions::NewSession;
-use super::{SESSION_COOKIE, random_text, rate_limit, store};
+use super::{SESSION_COOKIE, known_browser, random_text, rate_limit, store};
 use crate::http::caller::{Browser, Caller};
 use crate::http::error::Error;
 use crate::http::{Incoming, csrf, set_cookie};
@@ -22,7 +24,8 @@ const PROLONG_EVERY_SECONDS: f64 = 3600.0;
 pub struct SignedIn {
     pub user: User,
     pub csrf: String,
-    pub cookie: String,
+    /// The cookies to set: that of the session, and the one that makes the browser known.
+    pub cookies: [String; 2],
 }
 
 fn split(cookie: &str) -> Option<(Uuid, &str)> {
@@ -63,7 +66,7 @@ pub async fn resume(
 }
 
 /// Signs in with a password. Every attempt counts against the client's address. Failed attempts also count against the
-/// account, whether it exists or not.
+/// account, whether it exists or not. A browser that has signed in to the account before has both limits to itself.
 pub async fn sign_in(
     state: &State,
     incoming: &Incoming,
@@ -74,9 +77,18 @@ pub async fn sign_in(
     let db = state.connection().await?;
     let account = email.trim().to_lowercase();
     let address = rate_limit::address_key(incoming.origin.address);
+    let found = store::users::by_email(&db, &account).await?;
+    let browser = match &found {
+        Some((user, _)) => known_browser::find(&db, incoming, user.id).await?,
+        None => None,
+    };
+    let (requester, attempts, failures) = match browser {
+        Some(_) => (Requester::Known, LOGIN_BROWSER, LOGIN_BROWSER_FAILURES),
+        None => (Requester::Stranger, LOGIN_ADDRESS, LOGIN_ACCOUNT),
+    };
     let limited = async {
-        rate_limit::take(&db, rate_limit::LOGIN_ADDRESS, &address).await?;
-        rate_limit::take(&db, rate_limit::LOGIN_ACCOUNT, &account).await
+        rate_limit::take(&db, attempts, browser.unwrap_or(&address)).await?;
+        rate_limit::take(&db, failures, browser.unwrap_or(&account)).await
     };
     if let Err(error) = limited.await {
         if rate_limit::take(&db, rate_limit::LIMITED_LOGIN, &address).await.is_ok() {
@@ -84,18 +96,17 @@ pub async fn sign_in(
         }
         return Err(error);
     }
-    let found = store::users::by_email(&db, &account).await?;
     // Hashing may have to wait. Do not hold a connection meanwhile.
     drop(db);
     let stored = found.as_ref().map(|(_, hash)| hash.as_str());
-    let is_correct = state.hasher.verify(password, stored).await?;
+    let is_correct = state.hasher.verify(requester, password, stored).await?;
     let db = state.connection().await?;
     if !is_correct {
         record_rejection(&db, incoming, &account, "bad_credentials").await?;
         return Err(Error::BadCredentials);
     }
     let Some((user, _)) = found else { return Err(Error::BadCredentials) };
-    rate_limit::give_back(&db, rate_limit::LOGIN_ACCOUNT, &account).await?;
+    rate_limit::give_back(&db, failures, browser.unwrap_or(&account)).await?;
     if user.deactivated_at.is_some() {
         record_rejection(&db, incoming, &account, "deactivated").await?;
         return Err(Error::Forbidden("this account is deactivated"));
@@ -152,7 +163,8 @@ pub(super) async fn begin(
         .await?;
     let value = format!("{id}.{secret}");
     let cookie = set_cookie(SESSION_COOKIE, &value, ttl.as_secs(), incoming.secure_cookies(state));
-    Ok(SignedIn { user, csrf, cookie })
+    let cookies = [cookie, known_browser::remember(state, db, incoming, user.id).await?];
+    Ok(SignedIn { user, csrf, cookies })
 }
 
 /// Ends the caller's session. Returns the cookie that removes it from the browser.

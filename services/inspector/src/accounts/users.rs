@@ -123,7 +123,9 @@ pub async fn change_own_password(context: &RequestContext, current: &str, new: &
     let stored = store::users::by_email(&db, &user.email).await?;
     drop(db);
     let hash = stored.as_ref().map(|(_, hash)| hash.as_str());
-    if hash != Some(password::NONE) && !context.state.hasher.verify(current, hash).await? {
+    if hash != Some(password::NONE)
+        && !context.state.hasher.verify(password::Requester::Known, current, hash).await?
+    {
         let db = context.connection().await?;
         let entry = Entry::new("user.password_change", format!("user:{}", user.id)).rejected();
         record(&db, &context.actor(), entry).await?;
@@ -146,6 +148,10 @@ async fn store_password(
     transaction(&db, async {
         store::users::set_password(&db, user.id, &hash).await?;
         let sessions = store::sessions::delete_by_user(&db, user.id, kept_session).await?;
+        // After a reset the user must sign in again, perhaps during an attack, so their browsers stay known.
+        if kept_session.is_some() {
+            super::known_browser::forget_others(&db, &context.incoming, user.id).await?;
+        }
         let entry =
             Entry::new(action, format!("user:{}", user.id)).details(json!({ "sessions_ended": sessions }));
         Ok(record(&db, &context.actor(), entry).await?)

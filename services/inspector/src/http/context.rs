@@ -1,6 +1,6 @@
-use super::Pairs;
 use super::caller::{Caller, Origin};
 use super::error::Error;
+use super::{Cookies, Pairs};
 use crate::state::State;
 use bytes::Bytes;
 use hooks_core::audit::Actor;
@@ -25,6 +25,7 @@ pub struct Incoming {
     pub origin: Origin,
     /// Headers with lower-case names. Contains only those that handlers use.
     pub headers: HashMap<&'static str, String>,
+    pub cookies: Cookies,
 }
 
 impl Incoming {

@@ -1,25 +1,40 @@
-//! Reads and writes cookies.
+//! Reads and writes the inspector's cookies. Callers name a cookie without the reserved prefix, by which ingest
+//! recognizes it.
 
-/// Finds a cookie in the `Cookie` headers.
-pub fn cookie<'a>(headers: impl Iterator<Item = &'a [u8]>, name: &str) -> Option<&'a str> {
-    for header in headers {
-        let Ok(text) = std::str::from_utf8(header) else { continue };
-        for pair in text.split(';') {
-            if let Some((known, value)) = pair.trim().split_once('=')
-                && known == name
-            {
-                return Some(value);
-            }
+use hooks_core::cookies::PREFIX;
+use std::collections::HashMap;
+
+/// The inspector's cookies in a request.
+#[derive(derive_more::Debug, Clone, Default)]
+pub struct Cookies(#[debug(skip)] HashMap<String, String>);
+
+impl Cookies {
+    /// Reads the `Cookie` headers. Of two cookies with the same name, the first counts.
+    pub fn parse<'a>(headers: impl Iterator<Item = &'a [u8]>) -> Self {
+        let pairs =
+            headers.filter_map(|header| std::str::from_utf8(header).ok()).flat_map(|text| text.split(';'));
+        let mut found = HashMap::new();
+        for (name, value) in pairs.filter_map(|pair| pair.trim().strip_prefix(PREFIX)?.split_once('=')) {
+            found.entry(name.to_owned()).or_insert_with(|| value.to_owned());
         }
+        Self(found)
     }
-    None
+
+    pub fn get(&self, name: &str) -> Option<&str> {
+        self.0.get(name).map(String::as_str)
+    }
 }
 
 /// Builds a `Set-Cookie` header. Scripts cannot read the cookie, and other sites cannot send it with a form. A
 /// `max_age` of 0 removes it.
 pub fn set_cookie(name: &str, value: &str, max_age: u64, secure: bool) -> String {
     let secure = if secure { "; Secure" } else { "" };
-    format!("{name}={value}; Path=/; Max-Age={max_age}; HttpOnly; SameSite=Lax{secure}")
+    format!("{PREFIX}{name}={value}; Path=/; Max-Age={max_age}; HttpOnly; SameSite=Lax{secure}")
+}
+
+/// Whether a header sets a cookie that ingest would store. No response may have one.
+pub(super) fn sets_unreserved_cookie(name: &str, value: &str) -> bool {
+    name.eq_ignore_ascii_case("set-cookie") && !hooks_core::cookies::is_reserved(value.as_bytes())
 }
 
 #[cfg(test)]
@@ -28,9 +43,14 @@ mod tests {
 
     #[test]
     fn a_cookie_is_found_among_others() {
-        let headers = [&b"a=1; hooks_session=x.y"[..], b"\xff", b"b=2"];
-        assert_eq!(cookie(headers.into_iter(), "hooks_session"), Some("x.y"));
-        assert_eq!(cookie(headers.into_iter(), "b"), Some("2"));
-        assert_eq!(cookie(headers.into_iter(), "session"), None);
+        let headers = [&b"a=1; hooks_session=x.y"[..], b"\xff", b"hooks_b=2; hooks_session=z"];
+        let cookies = Cookies::parse(headers.into_iter());
+        assert_eq!(["session", "b", "a"].map(|name| cookies.get(name)), [Some("x.y"), Some("2"), None]);
+    }
+
+    #[test]
+    fn only_reserved_names_can_be_set() {
+        assert!(!sets_unreserved_cookie("Set-Cookie", &set_cookie("theme", "dark", 1, false)));
+        assert!(sets_unreserved_cookie("set-cookie", "theme=dark"));
     }
 }

@@ -19,7 +19,7 @@ pub mod route;
 mod serve;
 
 pub use context::{Incoming, RequestContext};
-pub use cookie::{cookie, set_cookie};
+pub use cookie::{Cookies, set_cookie};
 pub use handler::{Created, Json, Members, NoContent, OkOrAccepted, OptionalJson, Query, WithHeader};
 pub use host::{is_allowed_host, is_https, same_host};
 pub use pairs::{Pairs, encode, period_start};

@@ -65,7 +65,8 @@ fn build(routes: &[Route], server: &str) -> Value {
                     "description": "A personal token, for example from `hooksctl login` or `createMyToken`.",
                 },
                 "session": {
-                    "type": "apiKey", "in": "cookie", "name": crate::accounts::SESSION_COOKIE,
+                    "type": "apiKey", "in": "cookie",
+                    "name": format!("{}{}", hooks_core::cookies::PREFIX, crate::accounts::SESSION_COOKIE),
                     "description": "The cookie that `signIn` sets.",
                 },
                 "csrf": {

@@ -7,7 +7,7 @@ use super::context::{Incoming, RequestContext, is_type};
 use super::error::Error;
 use super::response::{Body, Response};
 use super::route::{Method, Route};
-use super::{Pairs, csrf, host, idempotency, prefix};
+use super::{Cookies, Pairs, cookie, csrf, host, idempotency, prefix};
 use crate::accounts;
 use crate::state::State;
 use actix_web::http::StatusCode;
@@ -148,7 +148,7 @@ async fn admit(
         return Err(Error::WrongHost);
     }
     let renewed;
-    (*caller, renewed) = identify(route, request, state, incoming).await?;
+    (*caller, renewed) = identify(route, state, incoming).await?;
     if let Some(rejection) = route.access.rejection(caller) {
         return Err(rejection);
     }
@@ -185,12 +185,10 @@ async fn admit(
 /// rejected.
 async fn identify(
     route: &'static Route,
-    request: &HttpRequest,
     state: &State,
     incoming: &Incoming,
 ) -> Result<(Caller, Option<String>), Error> {
-    let cookies = request.headers().get_all("cookie").map(HeaderValue::as_bytes);
-    let cookie = crate::http::cookie(cookies, accounts::SESSION_COOKIE).map(str::to_owned);
+    let cookie = incoming.cookies.get(accounts::SESSION_COOKIE).map(str::to_owned);
     if cookie.is_none() && incoming.header("authorization").is_none() {
         return Ok((Caller::default(), None));
     }
@@ -269,6 +267,7 @@ fn incoming(request: &HttpRequest, state: &State) -> Incoming {
             request_id: ids::request_id_or_new(given_id, state.clock.now()),
         },
         headers: handler_headers(headers),
+        cookies: Cookies::parse(headers.get_all("cookie").map(HeaderValue::as_bytes)),
     }
 }
 
@@ -318,6 +317,10 @@ fn finish(incoming: &Incoming, response: Response) -> HttpResponse {
     let status = StatusCode::from_u16(response.status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
     let mut builder = HttpResponse::build(status);
     for (name, value) in &response.headers {
+        if cookie::sets_unreserved_cookie(name, value) {
+            log::error!(path = incoming.path; "a cookie was not set, because its name lacks the reserved prefix");
+            continue;
+        }
         // Only a bug could produce an invalid header. Omit it instead of failing the response.
         if let (Ok(name), Ok(value)) = (HeaderName::try_from(*name), HeaderValue::try_from(value)) {
             builder.append_header((name, value));

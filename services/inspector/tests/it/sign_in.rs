@@ -2,6 +2,7 @@
 
 use crate::test_app::{As, PASSWORD, TestApp, parse_browser};
 use hooks_core::service::Addresses;
+use hooks_testkit::http::RawResponse;
 use serde_json::json;
 
 #[tokio::test]
@@ -247,4 +248,89 @@ async fn responses_have_security_headers_and_a_request_id() {
     assert_eq!(response.header("x-content-type-options"), Some("nosniff"));
     let policy = response.header("content-security-policy").expect("a policy");
     assert!(policy.starts_with("default-src 'none'") && !policy.contains("unsafe"), "{policy}");
+}
+
+async fn sign_in_with(app: &TestApp, cookie: &str, email: &str, password: &str) -> RawResponse {
+    let headers = [("Content-Type", "application/json"), ("Cookie", cookie)];
+    let body = json!({"email": email, "password": password}).to_string();
+    app.send(As::Nobody, "POST", "/api/auth/login", &headers, body.as_bytes()).await
+}
+
+/// Signs in with a new browser, and returns the cookie that outlasts its session.
+async fn known_browser(app: &TestApp, email: &str) -> String {
+    let response = sign_in_with(app, "a=1", email, PASSWORD).await;
+    let cookie = String::from_utf8_lossy(response.head.header_all("set-cookie")[1]).into_owned();
+    assert!(cookie.starts_with("hooks_browser_") && cookie.contains("HttpOnly"), "{cookie}");
+    cookie.split(';').next().expect("a cookie").to_owned()
+}
+
+/// Empties every limit that was used so far, for longer than the test takes.
+async fn exhaust_limits(app: &TestApp) {
+    app.db.execute("update rate_limits set full_at = now() + interval '1 day'", &[]).await;
+}
+
+#[tokio::test]
+async fn wrong_passwords_do_not_lock_out_a_known_browser() {
+    const ADA: &str = "ada@example.com";
+    let app = TestApp::open().await;
+    app.user("admin", ADA, &[]).await;
+    app.user("member", "eve@example.com", &["alpha"]).await;
+    let (laptop, phone) = (known_browser(&app, ADA).await, known_browser(&app, ADA).await);
+    let eves = known_browser(&app, "eve@example.com").await;
+    assert_eq!(sign_in_with(&app, "a=1", ADA, "guess guess guess").await.status, 401);
+    exhaust_limits(&app).await;
+    let (name, _) = laptop.split_once('=').expect("a name");
+    let (_, eves_secret) = eves.split_once('=').expect("a secret");
+    for cookie in ["a=1", &eves, &format!("{name}={eves_secret}")] {
+        assert_eq!(sign_in_with(&app, cookie, ADA, PASSWORD).await.status, 429, "{cookie}");
+    }
+    assert_eq!(app.send(As::Nobody, "GET", "/api/me", &[("Cookie", &laptop)], b"").await.status, 401);
+
+    // A stolen cookie allows eight guesses, and one more per minute. It locks out no other browser.
+    let mut guesses = 0;
+    while sign_in_with(&app, &phone, ADA, "guess guess guess").await.status == 401 {
+        guesses += 1;
+        assert!(guesses < 15);
+    }
+    assert!(guesses >= 8, "{guesses}");
+    exhaust_limits(&app).await;
+    assert_eq!(sign_in_with(&app, &phone, ADA, PASSWORD).await.status, 429);
+    let response = sign_in_with(&app, &laptop, ADA, PASSWORD).await;
+    assert_eq!(response.status, 200, "{}", response.text());
+
+    // A new password makes the other browsers strangers.
+    let mut ada = parse_browser(&response);
+    ada.cookie = format!("{}; {laptop}", ada.cookie);
+    let new = "another long phrase";
+    let change = json!({"current_password": PASSWORD, "new_password": new});
+    let changed = app.call(As::Browser(&ada), "POST", "/api/me/password", change).await;
+    assert!(changed.status < 300, "{}", changed.text());
+    app.db.execute("delete from rate_limits where key like 'login-browser%'", &[]).await;
+    assert_eq!(sign_in_with(&app, &phone, ADA, new).await.status, 429);
+    assert_eq!(sign_in_with(&app, &laptop, ADA, new).await.status, 200);
+}
+
+#[tokio::test]
+async fn strangers_do_not_block_a_sign_up_or_the_polls_of_a_pairing() {
+    let app = TestApp::open().await;
+    let admin = app.admin_token().await;
+    let invite = app
+        .call(As::Token(&admin), "POST", "/api/invites", json!({"role": "admin", "sources": []}))
+        .await
+        .json();
+    let started =
+        app.call(As::Nobody, "POST", "/api/auth/device/start", json!({"scopes": ["alpha"]})).await.json();
+    let poll = async |code: &serde_json::Value| {
+        app.call(As::Nobody, "POST", "/api/auth/device/poll", json!({"device_code": code})).await.status
+    };
+    let guess = json!("A".repeat(43));
+    assert_eq!(poll(&guess).await, 404);
+    assert_eq!(sign_in_with(&app, "a=1", "ada@example.com", "guess guess guess").await.status, 401);
+    exhaust_limits(&app).await;
+    assert_eq!(poll(&guess).await, 429);
+    assert!(poll(&started["device_code"]).await < 300);
+    let code = invite["code"].as_str().expect("a code");
+    let fields = [("code", code), ("email", "ada@example.com"), ("name", "Ada"), ("password", PASSWORD)];
+    let response = app.form(None, "/signup", &fields).await;
+    assert_eq!((response.status, response.head.header_all("set-cookie").len()), (303, 2));
 }

@@ -60,6 +60,15 @@ pub(crate) trait Check: fmt::Debug + Send + Sync {
     fn content(&self, _view: &View<'_>) -> Option<[u8; 32]> {
         None
     }
+    /// Whether the signature can cover the id, but not the body.
+    fn signs_id_without_body(&self) -> bool {
+        false
+    }
+    /// SHA-256 of the text that a genuine request has signed, if that has the id but not the body. Whoever reads the
+    /// request can move bytes from one signed value to the next, but cannot change this text.
+    fn signed_token(&self, _view: &View<'_>, _time: SignedTime) -> Option<[u8; 32]> {
+        None
+    }
     /// The value of `WWW-Authenticate`, if the check is one of HTTP's own.
     fn www_authenticate(&self) -> Option<&'static str> {
         None
@@ -69,6 +78,14 @@ pub(crate) trait Check: fmt::Debug + Send + Sync {
 }
 
 pub(crate) struct SignsUrl(pub(crate) bool);
+
+/// Whether [`Check::signed_token`] includes the signed time.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum SignedTime {
+    Included,
+    /// Requires time limits: they reject a time to which a digit was moved, or from which one was taken.
+    Omitted,
+}
 
 /// What a check covers.
 #[derive(Debug, Clone, PartialEq, Eq)]

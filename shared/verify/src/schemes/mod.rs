@@ -22,9 +22,9 @@ use crate::request::{View, media_type};
 use crate::verdict::{
     Dedupe, DuplicatePolicy, Reason, Rejection, Summary, Verdict, Verified, id_text, types_text,
 };
-use check::{Check, Context, SignsUrl, TimeFrom, TimeRule};
+use check::{Check, Context, SignedTime, SignsUrl, TimeFrom, TimeRule};
 use renewable::{NotRenewable, Renewable};
-use timestamp::{Limits, Unit};
+use timestamp::{Limits, MAX_VALIDITY, Unit};
 
 use crate::{Secret, SignError};
 use serde_json::{Map, Value};
@@ -32,6 +32,9 @@ use time::{Duration, OffsetDateTime};
 
 /// More than any rotation needs.
 const MAX_SECRETS: usize = 10;
+
+/// A request that is verified in the last moment of its validity is compared with earlier ones a little later.
+const VALIDITY_MARGIN: Duration = Duration::minutes(5);
 
 #[derive(Debug)]
 pub(crate) struct Scheme {
@@ -46,6 +49,7 @@ pub(crate) struct Scheme {
     id_join: Vec<Selector>,
     id_with_event_type: bool,
     duplicate_policy: DuplicatePolicy,
+    has_one_time_token: bool,
     unique_bodies: bool,
     is_interactive: bool,
     event_type: Vec<Selector>,
@@ -78,7 +82,9 @@ impl Scheme {
         if secrets.is_empty() && awaits_secret {
             fields.report.warn("no secret yet: the source waits for the provider's handshake");
         }
+        let duplicate_policy = fields.named("duplicates", &DuplicatePolicy::NAMES);
         let scheme = check.map(|check| Self {
+            has_one_time_token: has_one_time_token(check.as_ref(), duplicate_policy),
             only_if: only_if(&fields),
             renewal: check.coverage().time.then(|| {
                 let SignsUrl(signs_url) = check.renewable()?;
@@ -92,7 +98,7 @@ impl Scheme {
             id: id.clone(),
             id_join: fields.parsed("id_join", Selector::parse),
             id_with_event_type: fields.flag("id_with_event_type", false),
-            duplicate_policy: fields.named("duplicates", &DuplicatePolicy::NAMES).unwrap_or_default(),
+            duplicate_policy: duplicate_policy.unwrap_or_default(),
             unique_bodies: fields.flag("unique_bodies", false),
             is_interactive: fields.flag("interactive", false),
             event_type: fields.parsed("event_type", Selector::parse),
@@ -147,8 +153,29 @@ impl Scheme {
             Ok(timestamp) => {
                 let rule = self.challenges.iter().find(|rule| rule.signed && rule.matches(view));
                 let response = rule.map(|rule| rule.respond(view)).or_else(|| self.check.respond(view));
-                response.unwrap_or_else(|| Verdict::Ok(self.read(view, timestamp)))
+                response.unwrap_or_else(|| Verdict::Ok(self.use_once(view, self.read(view, timestamp))))
             }
+        }
+    }
+
+    /// Identifies an event by its one-time token, if it has one. That signature fits every body, so it must not be used
+    /// twice.
+    fn use_once(&self, view: &View<'_>, verified: Verified) -> Verified {
+        if !self.has_one_time_token {
+            return verified;
+        }
+        let validity = self.limits.validity();
+        let dedupe = if self.duplicate_policy == DuplicatePolicy::AnyBody && validity.is_some() {
+            self.check
+                .signed_token(view, SignedTime::Omitted)
+                .map(|token| Dedupe::Ids(vec![hex::encode(token)]))
+        } else {
+            self.check.signed_token(view, SignedTime::Included).map(Dedupe::SignedContent)
+        };
+        let window = (validity.unwrap_or(MAX_VALIDITY) + VALIDITY_MARGIN).unsigned_abs();
+        match dedupe {
+            Some(_) => Verified { dedupe, min_dedupe_window: Some(window), ..verified },
+            None => verified,
         }
     }
 
@@ -225,6 +252,7 @@ impl Scheme {
             delivery_id,
             event_type,
             dedupe,
+            min_dedupe_window: None,
             duplicate_policy: self.duplicate_policy,
             is_interaction: self.is_interactive,
             scheme,
@@ -245,10 +273,23 @@ impl Scheme {
             id_event_type: spellings(if self.id_with_event_type { &self.event_type } else { &[] }),
             duplicate_policy: self.duplicate_policy,
             unique_bodies: self.unique_bodies,
+            has_one_time_token: self.has_one_time_token,
             is_interactive: self.is_interactive,
             handshakes: self.challenges.iter().map(|rule| rule.kind).chain(self.check.handshake()).collect(),
         }
     }
+}
+
+/// Whether each signature belongs to one event, although it does not cover the body. Dropping events by a value that the
+/// provider reuses would lose them, so this requires a signed id. Unless the id alone identifies an event, it also
+/// requires a signed time.
+fn has_one_time_token(check: &dyn Check, duplicates: Option<DuplicatePolicy>) -> bool {
+    check.signs_id_without_body()
+        && match duplicates {
+            None => check.coverage().time,
+            Some(DuplicatePolicy::AnyBody) => true,
+            Some(DuplicatePolicy::SameBody | DuplicatePolicy::Redelivery) => false,
+        }
 }
 
 fn check(context: &Context<'_>) -> Option<Box<dyn Check>> {

@@ -1,6 +1,6 @@
 //! The types that sign a text built from the request: `hmac`, `hash`, `ed25519` and `ecdsa_p256_sha256`.
 
-use super::check::{Check, Context, Coverage, SignsUrl, TimeFrom};
+use super::check::{Check, Context, Coverage, SignedTime, SignsUrl, TimeFrom};
 use super::renewable::{self, NotRenewable, Renewed};
 use super::signature_header::{Format, Offered};
 use super::template::{Fill, Piece, Template};
@@ -223,6 +223,11 @@ impl SignatureCheck {
         Some(self.templates.iter().map(sign).collect::<Option<Vec<_>>>()?.concat())
     }
 
+    fn has_id_without_body(&self, template: &Template) -> bool {
+        let has_id = template.contains(&Piece::Id) || template.fields().any(|field| self.id.contains(field));
+        has_id && !template.covers_body()
+    }
+
     fn unreadable_time(&self) -> Rejection {
         let place = match &self.time {
             TimeFrom::Selectors(selectors) => selector::describe(selectors),
@@ -383,6 +388,29 @@ impl Check for SignatureCheck {
         let mut hash = Sha256::new();
         let template = self.templates.first()?;
         template.feed(&self.read(view).ok()?.fill, b"", &mut |bytes| hash.update(bytes)).ok()?;
+        Some(hash.finalize().into())
+    }
+
+    fn signs_id_without_body(&self) -> bool {
+        self.templates.iter().any(|template| self.has_id_without_body(template))
+    }
+
+    fn signed_token(&self, view: &View<'_>, time: SignedTime) -> Option<[u8; 32]> {
+        let SignatureInput { candidates, mut fill, .. } = self.read(view).ok()?;
+        let is_signed = |template: &&Template| {
+            let feed = |secret: &[u8], sink: &mut Sink<'_>| template.feed(&fill, secret, sink);
+            self.has_id_without_body(template) && self.algorithm.matches(&candidates, 0, feed) == Ok(true)
+        };
+        let template = self.templates.iter().find(is_signed)?.with_timestamp_for(self.time_selectors());
+        if time == SignedTime::Omitted {
+            // Leading zeros stay, because they may have been moved from the end of the token.
+            let zeros = |text: Cow<'_, [u8]>| {
+                text.iter().copied().take_while(|byte| *byte == b'0').collect::<Vec<u8>>()
+            };
+            fill.timestamp = fill.timestamp.map(zeros).map(Cow::Owned);
+        }
+        let mut hash = Sha256::new();
+        template.feed(&fill, b"", &mut |bytes| hash.update(bytes)).ok()?;
         Some(hash.finalize().into())
     }
 

@@ -74,6 +74,17 @@ impl Template {
             .filter_map(|piece| if let Piece::Field(selector) = piece { Some(selector) } else { None })
     }
 
+    /// This template with `{timestamp}` in place of the field that holds the time.
+    pub(crate) fn with_timestamp_for(&self, time: &[Selector]) -> Self {
+        let is_time = |piece: &Piece| matches!((piece, time), (Piece::Field(field), [only]) if field == only);
+        Self(
+            self.0
+                .iter()
+                .map(|piece| if is_time(piece) { Piece::Timestamp } else { piece.clone() })
+                .collect(),
+        )
+    }
+
     /// Writes the signed text to `sink`, piece by piece.
     pub(crate) fn feed(&self, fill: &Fill<'_>, secret: &[u8], sink: &mut Sink<'_>) -> Result<(), Rejection> {
         let request = &fill.view.request;

@@ -76,7 +76,15 @@ pub(crate) struct Limits {
     pub(crate) max_future: Option<Duration>,
 }
 
+/// The longest time for which a used signature is remembered. Searching further back would delay all events.
+pub(crate) const MAX_VALIDITY: Duration = Duration::days(366);
+
 impl Limits {
+    /// For how long one signature passes these limits. `None` if that is longer than [`MAX_VALIDITY`].
+    pub(crate) fn validity(&self) -> Option<Duration> {
+        self.max_age?.checked_add(self.max_future?).filter(|validity| *validity <= MAX_VALIDITY)
+    }
+
     pub(crate) fn check(&self, signed_at: Duration, now: OffsetDateTime) -> Result<(), Rejection> {
         let now = now - OffsetDateTime::UNIX_EPOCH;
         let (age, ahead) = (now.saturating_sub(signed_at), signed_at.saturating_sub(now));

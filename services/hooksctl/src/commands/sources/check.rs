@@ -252,6 +252,12 @@ fn unprotected(method: &Summary) -> Vec<String> {
 
 /// How duplicates are recognised.
 fn describe_duplicates(method: &Summary, source: &Source) -> String {
+    if method.has_one_time_token {
+        return format!(
+            "the same signed token while its signature is valid, read from {}",
+            method.id.join(", ")
+        );
+    }
     let window = match source.dedupe_window {
         DedupeWindow::Off => {
             return "only the same Idempotency-Key and body within 1 day (dedupe_window: off)".to_owned();

@@ -9,14 +9,14 @@ use hooks_api::accounts::{LoginRequest, LoginResponse, SignupRequest, SignupResp
 pub async fn login(
     context: RequestContext,
     Json(input): Json<LoginRequest>,
-) -> Result<WithHeader<Json<LoginResponse>>, Error> {
+) -> Result<WithHeader<WithHeader<Json<LoginResponse>>>, Error> {
     let (email, password) = (input.email, input.password);
     if email.trim().is_empty() || password.is_empty() || email.contains('\0') {
         return Err(Error::invalid("email and password required"));
     }
     let previous_session = context.caller.browser.as_ref().map(|browser| browser.session_id);
     let done = sign_in(&context.state, &context.incoming, previous_session, &email, &password).await?;
-    let session::SignedIn { user, csrf, cookie } = done;
+    let session::SignedIn { user, csrf, cookies: [session, browser] } = done;
     let view = LoginResponse {
         user_id: user.id,
         email: user.email,
@@ -24,7 +24,7 @@ pub async fn login(
         role: user.role,
         csrf_token: csrf,
     };
-    Ok(WithHeader(Json(view), "Set-Cookie", cookie))
+    Ok(WithHeader(WithHeader(Json(view), "Set-Cookie", session), "Set-Cookie", browser))
 }
 
 pub async fn logout(context: RequestContext) -> Result<WithHeader<NoContent>, Error> {

@@ -1,6 +1,6 @@
 //! Signing in, signing up, and signing in to the command line.
 
-use crate::accounts::session::{sign_in as begin_session, sign_out as end_session};
+use crate::accounts::session::{self, SignedIn, sign_in as begin_session, sign_out as end_session};
 use crate::accounts::signup::{Signup, sign_up as create_user};
 use crate::accounts::tokens::may_grant_scope;
 use crate::accounts::{device, login_link, store};
@@ -102,12 +102,20 @@ pub async fn sign_in(context: RequestContext) -> Result<Response, Error> {
         begin_session(&context.state, &context.incoming, old_session, email, password).await
     };
     match done {
-        Ok(signed_in) => Ok(Response::see(next).with("Set-Cookie", signed_in.cookie)),
+        Ok(signed_in) => Ok(continue_to(next, signed_in)),
         Err(error @ (Error::BadCredentials | Error::Forbidden(_) | Error::RateLimited(_))) => {
             Ok(anonymous_page(error.status(), "Sign in", login_form(&context, next, email, Some(&error))))
         }
         Err(error) => Err(error),
     }
+}
+
+/// Sets the cookies of a sign-in, and redirects.
+fn continue_to(next: &str, signed_in: SignedIn) -> Response {
+    signed_in
+        .cookies
+        .into_iter()
+        .fold(Response::see(next), |response, cookie| response.with("Set-Cookie", cookie))
 }
 
 /// How to sign in to an inspector of `hooksctl dev`.
@@ -151,7 +159,7 @@ pub async fn use_link(context: RequestContext) -> Result<Response, Error> {
     let old_session = context.caller.browser.as_ref().map(|browser| browser.session_id);
     let code = form.get("code").unwrap_or_default();
     let response = match login_link::sign_in(&context.state, &context.incoming, old_session, code).await? {
-        Some(signed_in) => Response::see("/").with("Set-Cookie", signed_in.cookie),
+        Some(signed_in) => continue_to("/", signed_in),
         None => ended_link(&context),
     };
     Ok(without_referrer(response))
@@ -205,10 +213,9 @@ pub async fn sign_up(context: RequestContext) -> Result<Response, Error> {
     };
     match create_user(&context.state, &context.incoming, &signup).await {
         Ok(user) => {
-            let cookie = begin_session(&context.state, &context.incoming, None, &user.email, signup.password)
-                .await?
-                .cookie;
-            Ok(Response::see("/").with("Set-Cookie", cookie))
+            // Not a sign-in with the password, because a stranger may have used up the attempts of this address.
+            let db = context.connection().await?;
+            Ok(continue_to("/", session::begin(&context.state, &db, &context.incoming, None, user).await?))
         }
         Err(error) if error.status() < 500 => {
             let again = signup_form(signup.code, signup.email, signup.name, Some(&error));

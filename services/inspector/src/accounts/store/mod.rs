@@ -1,6 +1,7 @@
 //! The SQL of users, tokens and sessions, with typed functions around it.
 
 pub mod invites;
+pub mod known_browsers;
 pub mod limits;
 pub mod pairings;
 pub mod sessions;
@@ -13,6 +14,7 @@ use hooks_core::db::Sql;
 pub fn statements() -> Vec<Sql> {
     [
         invites::STATEMENTS,
+        known_browsers::STATEMENTS,
         limits::STATEMENTS,
         pairings::STATEMENTS,
         sessions::STATEMENTS,

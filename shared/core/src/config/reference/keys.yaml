@@ -779,7 +779,8 @@ sections:
         default: same_body
         about: >-
           When a request with a known id is a duplicate: if its body matches, too, or always. `redelivery` is like
-          `same_body`, but delivers a late duplicate again.
+          `same_body`, but delivers a late duplicate again. The default differs for
+          [one-time tokens](../concepts/duplicates.md#one-time-tokens).
       unique_bodies:
         type: literal_boolean
         default: false

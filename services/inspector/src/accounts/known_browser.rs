@@ -1,0 +1,49 @@
+//! Recognizes the browsers that have signed in to an account, so that strangers cannot use up their attempts (OWASP's
+//! "device cookie"). A browser has one cookie for each account. The cookie outlasts sessions, and grants no access.
+
+use super::random_text;
+use super::store::known_browsers;
+use crate::http::error::Error;
+use crate::http::{Incoming, set_cookie};
+use crate::state::State;
+use hooks_core::db::Connection;
+use hooks_core::token::hash;
+use std::time::Duration;
+use uuid::Uuid;
+
+/// Browsers keep no cookie for longer.
+const LIFETIME: Duration = Duration::from_secs(400 * 86_400);
+/// Each cookie allows more guesses, so whoever once knew the password must not be able to collect many.
+const MAX_PER_USER: i64 = 20;
+
+fn cookie_name(user_id: Uuid) -> String {
+    format!("browser_{}", user_id.simple())
+}
+
+/// The secret of the browser that sent the request, if it has signed in as this user before.
+pub async fn find<'a>(
+    db: &Connection,
+    incoming: &'a Incoming,
+    user_id: Uuid,
+) -> Result<Option<&'a str>, Error> {
+    let Some(secret) = incoming.cookies.get(&cookie_name(user_id)) else { return Ok(None) };
+    Ok(known_browsers::exists(db, user_id, &hash(secret), LIFETIME).await?.then_some(secret))
+}
+
+/// Records a sign-in. Returns the cookie to set. An unknown cookie is replaced, because somebody may have planted it.
+pub async fn remember(
+    state: &State,
+    db: &Connection,
+    incoming: &Incoming,
+    user_id: Uuid,
+) -> Result<String, Error> {
+    let secret = find(db, incoming, user_id).await?.map_or_else(random_text, str::to_owned);
+    known_browsers::record(db, user_id, &hash(&secret), MAX_PER_USER).await?;
+    Ok(set_cookie(&cookie_name(user_id), &secret, LIFETIME.as_secs(), incoming.secure_cookies(state)))
+}
+
+/// Forgets all browsers of a user, except the one that sent the request.
+pub async fn forget_others(db: &Connection, incoming: &Incoming, user_id: Uuid) -> Result<(), Error> {
+    let own = incoming.cookies.get(&cookie_name(user_id)).map(hash);
+    Ok(known_browsers::keep_one(db, user_id, own.as_deref()).await?)
+}

@@ -1,0 +1,70 @@
+//! The headers and query parameters with which a request tells a server to use another method or URL. Few providers
+//! sign them, so whoever has read an event can send it again with them. They would then arrive beside the receiver's own
+//! credentials.
+
+/// Honoured by Rack, Express, Symfony, Laravel, ASP.NET, OData services, gateways and Google's APIs.
+const METHOD_HEADERS: [&str; 6] = [
+    "x-http-method-override",
+    "x-http-method",
+    "x-method-override",
+    "x-original-method",
+    "x-forwarded-method",
+    "x-envoy-original-method",
+];
+
+/// Honoured by frameworks that expect them from IIS, Envoy, Traefik or another proxy. `X-Forwarded-Host` and its like are
+/// not among them, because `keep_proxy_headers` exists to send those.
+const URL_HEADERS: [&str; 22] = [
+    "x-original-url",
+    "x-original-uri",
+    "x-original-path",
+    "x-original-host",
+    "x-rewrite-url",
+    "x-override-url",
+    "x-http-destinationurl",
+    "x-http-host-override",
+    "x-host",
+    "x-forwarded-url",
+    "x-forwarded-uri",
+    "x-forwarded-path",
+    "x-forwarded-prefix",
+    "x-replaced-path",
+    "x-envoy-original-path",
+    "x-envoy-original-url",
+    "x-envoy-original-host",
+    "x-script-name",
+    // Servers turn these into their variables for the path.
+    "script-name",
+    "path-info",
+    "unencoded-url",
+    "iis-wasurlrewritten",
+];
+
+/// `_method`, and `_HttpMethod` or `$httpMethod`.
+const METHOD_PARAMETERS: [&str; 2] = ["-method", "-httpmethod"];
+
+/// The one spelling of all names that some server treats alike. CGI, WSGI, Rack and PHP ignore case, and do not tell `-`
+/// from `_`. Some treat every character that is not a letter or a digit that way.
+fn canonical(name: &[u8]) -> String {
+    name.iter()
+        .map(|byte| if byte.is_ascii_alphanumeric() { char::from(byte.to_ascii_lowercase()) } else { '-' })
+        .collect()
+}
+
+/// Whether a header can override the method or the URL.
+pub fn is_override_header(name: &[u8]) -> bool {
+    let canonical = canonical(name);
+    // No proxy writes `X_Forwarded_Host`, and none removes it.
+    let imitates_proxy =
+        canonical.starts_with("x-forwarded-") && !name.eq_ignore_ascii_case(canonical.as_bytes());
+    imitates_proxy || METHOD_HEADERS.iter().chain(&URL_HEADERS).any(|known| *known == canonical)
+}
+
+/// Whether a query parameter with this decoded name can override the method.
+pub fn is_override_parameter(name: &str) -> bool {
+    // PHP ignores leading spaces and all that follows a NUL. PHP and Rack let `a[]` replace `a`, and Rack
+    // reads `[a]` as `a`.
+    let name = name.trim_start_matches([' ', '[', ']']).split(['\0', '[', ']']).next().unwrap_or_default();
+    let canonical = canonical(name.as_bytes());
+    METHOD_PARAMETERS.iter().chain(&METHOD_HEADERS).any(|known| *known == canonical)
+}

@@ -1,0 +1,100 @@
+//! What a reader finds in stored requests, and what they can add when they send one again.
+
+use crate::full_relay::{KEY, Relay};
+use crate::relay::{ADMIN, TIMEOUT};
+use hooks_testkit::http::{exchange, request};
+use hooks_testkit::sign;
+use serde_json::json;
+
+const SOURCES: &str = "
+  door: {verifier: generic_api_key, secret: KEY}
+  hub: {verifier: github, secret: KEY}
+  shop: {verifier: publish}
+";
+
+/// Signs in, and returns the cookies that the browser then sends to every path of the host.
+async fn browser_cookies(relay: &Relay) -> String {
+    relay.user("ada", "admin", &[]).await;
+    let input = json!({"email": "ada@example.com", "password": "a long enough phrase"});
+    let response = relay.call(ADMIN, "POST", "/api/auth/login", input).await;
+    let set = response.head.header_all("set-cookie").into_iter().map(String::from_utf8_lossy);
+    let cookies: Vec<String> =
+        set.map(|cookie| cookie.split(';').next().expect("a cookie").to_owned()).collect();
+    assert_eq!(cookies.len(), 2, "{}", response.text());
+    cookies.join("; ")
+}
+
+#[tokio::test]
+async fn cookies_of_the_inspector_are_never_stored() {
+    let relay = Relay::start(SOURCES).await;
+    let own = browser_cookies(&relay).await;
+    let mixed = format!("a=\"1\";b=2; {own}; __Host-hooks_later=3;  my_hooks_c=4");
+    let headers = [("cOOkie", mixed.as_str()), ("Cookie", own.as_str())];
+    relay.store("door", &headers, b"{}").await;
+
+    let token = "insert into tokens (id, name, kind, scopes, secret_hash)
+        values (gen_random_uuid(), 'shop', 'publish', '{shop}', sha256('hk_token_of_the_shop'))";
+    relay.db.execute(token, &[]).await;
+    let event = json!({"type": "a", "data": {}, "headers": {"cOOkie": mixed}}).to_string();
+    let ingest = relay.ingest.address().await;
+    let publish = request(
+        "POST",
+        "/publish/shop",
+        &[("Authorization", "Bearer hk_token_of_the_shop")],
+        event.as_bytes(),
+    );
+    assert_eq!(exchange(ingest, &publish).await.status, 200);
+    let stored = relay
+        .db
+        .query(
+            "select convert_from(headers, 'UTF8'), exact from events where source in ('door', 'shop')",
+            &[],
+        )
+        .await;
+    assert_eq!(stored.len(), 2);
+    for row in stored {
+        let (text, is_exact): (String, bool) = (row.get(0), row.get(1));
+        let cookies: Vec<&str> =
+            text.lines().filter(|line| line.to_lowercase().starts_with("cookie")).collect();
+        assert_eq!((cookies, is_exact), (vec!["cOOkie:a=\"1\";b=2;  my_hooks_c=4"], true));
+    }
+
+    // Without other cookies, not even a masked header remains.
+    for (method, path) in [("POST", "/ingest/hub"), ("GET", "/ingest/door"), ("POST", "/publish/shop")] {
+        assert!(exchange(ingest, &request(method, path, &[("Cookie", &own)], b"")).await.status >= 400);
+    }
+    let without = "select count(*) from rejected_requests where convert_from(headers, 'UTF8') !~* 'cookie'";
+    relay.wait_for(without, "3").await;
+}
+
+#[tokio::test]
+async fn repost_cannot_override_the_method_or_the_url() {
+    let relay = Relay::start(SOURCES).await;
+    let options = ["--preserve-path", "--keep-proxy-headers", "--header", "X-Own-Key: key-of-the-receiver"];
+    relay.push_add("hub", "pushed", &options).await;
+    let overrides = [
+        ("X-HTTP-Method-Override", "DELETE"),
+        ("x_http_method_override", "DELETE"),
+        ("X.Method.Override", "DELETE"),
+        ("X-HTTP-METHOD", "DELETE"),
+        ("X-Original-URL", "/admin"),
+        ("X_Rewrite-Url", "/admin"),
+        ("X-Forwarded-Prefix", "/admin"),
+        ("X_Forwarded_Host", "admin.example"),
+    ];
+    let signed = sign::github(KEY, "id-1", "delete", b"{}");
+    let others = [("X-Forwarded-Host", "hooks.example"), ("X-Method", "card")];
+    let headers = [&sign::borrowed(&signed)[..], &overrides, &others].concat();
+    relay.store("hub?_method=DELETE&a=1", &headers, b"{}").await;
+    let url = relay.receiver.url("/replayed");
+    relay.ctl(&[&["replay", "hub/1", "--to", &url], &options[..]].concat()).await;
+    for received in relay.receiver.wait_for(2, TIMEOUT).await {
+        assert_eq!(received.target(), format!("{}?a=1", received.path()));
+        for (name, _) in overrides {
+            assert_eq!(received.header(name), None, "{}: {name}", received.path());
+        }
+        for (name, value) in others {
+            assert_eq!(received.header(name), Some(value), "{}: {name}", received.path());
+        }
+    }
+}
