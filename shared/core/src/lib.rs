@@ -8,6 +8,7 @@ pub mod budget;
 pub mod captured;
 pub mod clock;
 pub mod config;
+pub mod cookies;
 pub mod day;
 pub mod db;
 pub mod dev;

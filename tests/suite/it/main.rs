@@ -31,6 +31,7 @@ mod reference;
 mod rejections;
 mod relay;
 mod reload;
+mod reposts;
 mod restore;
 mod reusable;
 mod rights;
