@@ -125,9 +125,12 @@ create table hooks_relay.erased_events (
     source text not null,
     sequence bigint not null,
     day date not null,
+    -- Until then, ingest may need the event's `dedupe_key` to recognize a duplicate. Null once that key is cleared.
+    key_needed_until timestamptz,
     primary key (source, sequence),
     foreign key (source, day) references hooks_relay.event_days on update cascade on delete cascade
 );
+create index erased_events_with_key on hooks_relay.erased_events (key_needed_until) where key_needed_until is not null;
 
 -- Listeners -----------------------------------------------------------------------------------------------------------
 

@@ -46,7 +46,7 @@ grant select on hooks_relay.events to PREFIX_push_worker;
 grant select on hooks_relay.events, hooks_relay.duplicates, hooks_relay.listeners, hooks_relay.handshakes,
     hooks_relay.replay_requests
     to PREFIX_inspector;
-grant select on hooks_relay.rejected_requests to PREFIX_inspector;
+grant select, delete on hooks_relay.rejected_requests to PREFIX_inspector;
 grant select (source, captured_at, renewable_until) on hooks_relay.captured_secrets to PREFIX_inspector;
 grant select on hooks_relay.outboxes, hooks_relay.store_problems to PREFIX_inspector;
 grant select (source, ran_at, problem) on hooks_relay.recoveries to PREFIX_inspector;
@@ -93,7 +93,7 @@ grant insert on hooks_relay.audit to PREFIX_push_worker;
 grant select, insert, update on hooks_relay.users, hooks_relay.invites, hooks_relay.pairings to PREFIX_inspector;
 grant select, insert, update, delete on hooks_relay.sessions, hooks_relay.idempotency_keys, hooks_relay.rate_limits
     to PREFIX_inspector;
-grant select, insert, delete on hooks_relay.search_terms to PREFIX_inspector;
+grant select, insert, update (terms), delete on hooks_relay.search_terms to PREFIX_inspector;
 grant select, insert on hooks_relay.samples to PREFIX_inspector;
 
 -- Reports: no column that can contain a credential or a payload.

@@ -13,9 +13,38 @@ create or replace function hooks_relay.lock_subscriptions_of(source_names text[]
 $$;
 revoke execute on function hooks_relay.lock_subscriptions_of from public;
 
+-- Clears the duplicate keys of erased events that ingest no longer needs. A key is a hash of the content, so it confirms
+-- a guess. Erasures and maintenance call this. It does nothing while another one holds `erasure_revision`.
+create or replace function hooks_relay.clear_erased_keys() returns void language plpgsql as $$
+declare
+    part record;
+begin
+    perform from hooks_relay.erasure_revision for no key update skip locked;
+    if not found then
+        return;
+    end if;
+    for part in
+        select day, to_regclass('hooks_relay.events_' || to_char(day, 'YYYYMMDD')) as partition
+        from hooks_relay.erased_events where key_needed_until < now() group by day
+    loop
+        continue when part.partition is null;
+        -- Ingest gives the same key to events that cannot have duplicates.
+        execute format($clear$
+            with due as (
+                update hooks_relay.erased_events set key_needed_until = null
+                where day = $1 and key_needed_until < now()
+                returning source, sequence)
+            update %s e set dedupe_key = sha256(convert_to(e.event_id, 'UTF8'))
+            from due where e.source = due.source and e.sequence = due.sequence$clear$, part.partition)
+        using part.day;
+    end loop;
+end
+$$;
+revoke execute on function hooks_relay.clear_erased_keys from public;
+
 -- Erases the content of events, and every text about their deliveries that can quote it. The arrays have one element
 -- per event. Returns how many events it erased, without those that are missing or were erased before, and how many
--- deliveries it cancelled.
+-- deliveries it cancelled. The inspector removes the events from the search index in the same transaction.
 --
 -- Locks `erasure_revision`, cursors, deliveries and the events, in that order.
 create or replace function hooks_relay.erase_events(source_names text[], sequences bigint[], out events bigint, out cancelled bigint)
@@ -74,19 +103,21 @@ begin
     loop
         continue when part.partition is null;
         -- Names the partition, so that only this one is locked (ADR 4), and so that a detached one is erased too.
+        -- 72 hours is the longest `dedupe_window`.
         execute format($erase$
             with cleared as (
                 update %s
                 set erased_at = clock_timestamp(), body = '', body_sha256 = '', headers = '', target = '',
                     remote_addr = null, verified_scheme = null
                 where source = $1 and sequence = any($2) and erased_at is null
-                returning source, sequence)
-            insert into hooks_relay.erased_events (source, sequence, day)
-            select source, sequence, $3 from cleared$erase$, part.partition)
+                returning source, sequence, received_at)
+            insert into hooks_relay.erased_events (source, sequence, day, key_needed_until)
+            select source, sequence, $3, received_at + interval '72 hours' from cleared$erase$, part.partition)
         using part.source, part.numbers, part.day;
         get diagnostics changed = row_count;
         events := events + changed;
     end loop;
+    perform hooks_relay.clear_erased_keys();
 
     -- As when an operator cancels: without open deliveries, a subscription is no longer failing.
     update hooks_relay.subscription_cursors c set failing_since = null

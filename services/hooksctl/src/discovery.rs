@@ -1,13 +1,20 @@
 //! The `.hooks` folder of `hooksctl dev`, as the other commands read it.
+//!
+//! The folder can come with a cloned repository, or be another user's. So its files count only if they are private, and
+//! its addresses only if they are on this machine.
 
 use crate::output::note;
 use crate::process::program_name;
 use anyhow::{Context as _, Result, ensure};
+use hooks_core::db::Target;
 use hooks_core::dev::{Dev, SignInLinks};
+use hooks_core::remote::is_loopback;
 use hooks_core::service::production;
 use hooks_core::{ExposeSecret as _, Secret};
+use std::collections::BTreeSet;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
+use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 use url::Url;
 
@@ -63,11 +70,13 @@ impl DevFolder {
 
     /// The address of a service, if `dev` runs it.
     pub fn url(&self, name: &str) -> Option<String> {
-        lookup(&std::fs::read_to_string(self.0.join(URLS)).ok()?, name)
+        let url = Url::parse(&lookup(&self.read(URLS)?, name)?).ok();
+        let url = url.filter(|url| matches!(url.scheme(), "http" | "https") && is_loopback(url));
+        self.if_local(name, url.map(|url| url.origin().ascii_serialization()))
     }
 
     fn is_starting(&self) -> bool {
-        let holder = || std::fs::read_to_string(self.file(LOCK)).ok()?.trim().parse().ok();
+        let holder = || self.read(LOCK)?.trim().parse().ok();
         let runs = |pid: i32| program_name(pid).is_some_and(|name| program_name(own_pid()) == Some(name));
         !self.file(URLS).exists() && holder().is_some_and(runs)
     }
@@ -89,29 +98,51 @@ impl DevFolder {
     }
 
     pub fn token(&self, name: &str) -> Option<Secret> {
-        self.secret(TOKENS, name)
+        lookup(&self.read(TOKENS)?, name).map(Secret::from)
     }
 
     /// The URL of the database that `dev` runs at the moment.
     pub fn database_url(&self) -> Option<Secret> {
-        self.secret(URLS, "database")
+        let url = Secret::from(lookup(&self.read(URLS)?, "database")?);
+        self.if_local("database", Target::parse(&url).is_ok_and(|target| target.is_local()).then_some(url))
+    }
+
+    /// Whether `dev` uses this database at the moment, wherever it is.
+    pub fn uses_database(&self, url: &str) -> bool {
+        self.read(URLS).and_then(|text| lookup(&text, "database")).is_some_and(|own| own == url)
     }
 
     /// The file with the keys that encrypt secrets in the database of `dev`.
     pub fn secret_keys_file(&self) -> Option<PathBuf> {
         let path = self.0.join(SECRET_KEYS);
-        private(&path).is_ok().then_some(path)
+        own(&path).is_ok().then_some(path)
     }
 
     /// Ignores the file if others could have read or written it.
-    fn secret(&self, file: &str, name: &str) -> Option<Secret> {
-        let path = self.0.join(file);
-        let text = std::fs::read_to_string(&path).ok()?;
-        if let Err(why) = private(&path) {
-            note(&format!("warning: {} is not used: {why}", path.display()));
+    fn read(&self, file: &str) -> Option<String> {
+        let path = Some(self.file(file)).filter(|path| path.exists())?;
+        if let Err(why) = own(&path) {
+            warn_once(format!("{} is not used: {why}", path.display()));
             return None;
         }
-        lookup(&text, name).map(Secret::from)
+        std::fs::read_to_string(&path).ok()
+    }
+
+    /// Passes on an address that is on this machine, and warns if there is none.
+    fn if_local<T>(&self, name: &str, address: Option<T>) -> Option<T> {
+        if address.is_none() {
+            let path = self.file(URLS);
+            warn_once(format!("`{name}` in {} is not used: it is not on this machine", path.display()));
+        }
+        address
+    }
+}
+
+/// One command reads the files several times.
+fn warn_once(warning: String) {
+    static GIVEN: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
+    if GIVEN.lock().unwrap_or_else(PoisonError::into_inner).insert(warning.clone()) {
+        note(&format!("warning: {warning}"));
     }
 }
 
@@ -130,8 +161,15 @@ pub fn lookup(text: &str, name: &str) -> Option<String> {
 pub fn private(path: &Path) -> Result<()> {
     let meta = std::fs::metadata(path)?;
     ensure!(meta.uid() == rustix::process::geteuid().as_raw(), "it belongs to another user");
-    ensure!(meta.mode() & 0o077 == 0, "others may read it; run `chmod 600` on it");
+    let mode = if meta.is_dir() { "700" } else { "600" };
+    ensure!(meta.mode() & 0o077 == 0, "others may read it; if you created it, run `chmod {mode}` on it");
     Ok(())
+}
+
+/// As [`private`], for `.hooks` and its files. Also fails for a link, which could borrow a private file from elsewhere.
+pub fn own(path: &Path) -> Result<()> {
+    ensure!(!path.is_symlink(), "it is a symbolic link");
+    private(path)
 }
 
 #[cfg(test)]

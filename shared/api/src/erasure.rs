@@ -6,7 +6,8 @@ use serde::{Deserialize, Serialize};
 use std::fmt;
 use utoipa::ToSchema;
 
-/// The most events that one request may name. Deliveries of their sources wait while they are erased.
+/// The most events that one request may name, and the most rejected requests. Deliveries of the events' sources wait
+/// while they are erased.
 pub const MAX_EVENTS: usize = 1000;
 
 /// Names an event. Displays as `demo/2`.
@@ -66,6 +67,8 @@ pub struct ErasurePlan {
     pub scanned: i64,
     /// With `containing`: events that may contain the text, because their body is binary or cannot be decompressed.
     pub unreadable: Vec<EventKey>,
+    /// With `containing`: ids of the rejected requests that contain the text, or whose body cannot be read.
+    pub rejected_requests: Vec<i64>,
     /// Null if the plan is complete. Otherwise repeat the request with this as `cursor`, even if `events` is empty.
     pub next: Option<String>,
 }
@@ -86,12 +89,15 @@ impl PlannedEvent {
     }
 }
 
-/// The events to erase, in one transaction.
-#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
-#[serde(deny_unknown_fields)]
+/// The events to erase and the rejected requests to delete, in one transaction. It needs at least one of either.
+#[derive(Debug, Clone, Default, Serialize, Deserialize, ToSchema)]
+#[serde(default, deny_unknown_fields)]
 pub struct NewErasure {
-    /// 1 to 1,000 events. Those that are missing or erased already are skipped, so a request is safe to repeat.
+    /// At most 1,000 events. Those that are missing or erased already are skipped, so a request is safe to repeat.
+    /// Events that lie far apart take longer: if the request times out, name 50 at a time.
     pub events: Vec<EventKey>,
+    /// Ids of at most 1,000 rejected requests. Those that are missing are skipped.
+    pub rejected_requests: Vec<i64>,
 }
 
 /// What an erasure has changed.
@@ -101,4 +107,6 @@ pub struct ErasureResult {
     pub erased: i64,
     /// Number of their deliveries that were pending, being sent or failed, and are now cancelled.
     pub cancelled_deliveries: i64,
+    /// Number of rejected requests that were deleted.
+    pub deleted_rejected_requests: i64,
 }

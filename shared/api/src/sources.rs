@@ -167,6 +167,8 @@ pub struct RejectedRequestDetail {
     /// Name and value of each header in their original order, duplicates included. Credentials are masked.
     #[schema(value_type = Vec<Vec<String>>)]
     pub headers: Vec<(String, String)>,
+    /// Names of the headers that the source's scheme reads or signs, in lower case.
+    pub scheme_headers: Vec<String>,
     /// IP address of the sender.
     pub remote_addr: Option<String>,
     /// The first 64 KiB of the body.

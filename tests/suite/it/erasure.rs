@@ -3,6 +3,7 @@
 use crate::erasure_scenario::{ADDRESS, OTHERS, SOURCES, Scenario, has_address};
 use crate::full_relay::Relay;
 use crate::relay::{ADMIN, TIMEOUT};
+use hooks_testkit::http::{exchange, request};
 use hooks_testkit::process::Signal;
 use hooks_testkit::receiver::Script;
 use hooks_testkit::until;
@@ -202,4 +203,35 @@ async fn detached_partition_that_will_return_does_not_escape() {
     let named = json!({"events": [{"source": "shop", "sequence": 1}]});
     assert_eq!(relay.call(ADMIN, "POST", "/api/erasures", named).await.json()["erased"], 1);
     relay.wait_for(&format!("select sum(length(body)) from {partition}"), "0").await;
+}
+
+#[tokio::test]
+async fn rejected_requests_with_the_text_are_counted_and_deleted() {
+    let relay = Relay::start(SOURCES).await;
+    let unsigned = request("POST", "/ingest/shop", &[], b"to=lovelace%40example.com");
+    assert_eq!(exchange(relay.ingest.address().await, &unsigned).await.status, 401);
+    relay.wait_for("select count(*) from rejected_requests", "1").await;
+    // Ingest stores one per second. These are more than one batch of the scan, and every other one has the address.
+    let more = "insert into rejected_requests
+            (source, verdict, status, certain, reasons, method, target, headers, body, body_bytes)
+        select 'crm', 'bad_signature', 401, true, array[case when n % 4 = 0 then $1 else 'wrong' end], 'POST',
+            convert_to(case when n % 4 = 2 then $1 else '/' end, 'UTF8'), '', '', 0
+        from generate_series(1, 80) n";
+    relay.db.execute(more, &[&ADDRESS]).await;
+    for (limit, count) in [(json!({"sources": ["shop"]}), 1), (json!({"until": "2020-01-01T00:00:00Z"}), 0)] {
+        let mut query = limit;
+        query["containing"] = ADDRESS.into();
+        let plan = relay.call(ADMIN, "POST", "/api/erasures/plan", query).await.json();
+        assert_eq!(plan["rejected_requests"].as_array().map(Vec::len), Some(count), "{plan}");
+    }
+    let erase = ["events", "erase", "--containing", ADDRESS];
+    let said = relay.ctl(&[&erase[..], &["--dry-run"]].concat()).await.stderr;
+    assert!(said.contains("Found 41 rejected requests"), "{said}");
+    assert_eq!(tables_with_address(&relay).await, ["rejected_requests"]);
+
+    let said = relay.ctl(&[&erase[..], &["--yes"]].concat()).await.stderr;
+    assert!(said.contains("deleted 41 rejected requests"), "{said}");
+    assert_eq!(tables_with_address(&relay).await, [""; 0]);
+    relay.wait_for("select count(*) from rejected_requests", "40").await;
+    assert!(relay.get(ADMIN, "/audit").await.text().contains("deleted 41 rejected requests"));
 }

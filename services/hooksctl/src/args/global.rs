@@ -55,14 +55,13 @@ impl Global {
             ServiceKind::Inspector => &self.inspector,
             ServiceKind::Ingest => &self.ingest,
         };
-        let folder = DevFolder::find();
-        let text = match (given.as_deref().filter(|text| !text.is_empty()), &folder) {
-            (Some(text), _) => text.to_owned(),
-            (None, Some(folder)) => folder.url(service.name()).ok_or_else(|| not_running(service))?,
-            (None, None) => service.default_url().to_owned(),
-        };
-        let base = base_url(service, &text)?;
         let token = self.token.clone().filter(|token| !token.expose_secret().is_empty());
+        let folder = DevFolder::find();
+        let base = match (given.as_deref().filter(|text| !text.is_empty()), &folder) {
+            (Some(text), _) => base_url(service, text)?,
+            (None, Some(folder)) => return in_folder(service, folder, token.is_some()),
+            (None, None) => base_url(service, service.default_url())?,
+        };
         // A token from a file is sent only to the server that it is for.
         let login = || crate::client::logins::find(&base).filter(|_| service != ServiceKind::Ingest);
         let from_folder = || folder.filter(|_| is_loopback(&base))?.token(service.token_name());
@@ -79,6 +78,16 @@ impl Global {
             .or_else(|| (service == ServiceKind::Subscribe).then(from_inspector)?);
         Endpoint::new(service, base, token)
     }
+}
+
+/// The service that a `.hooks` folder names. Whoever wrote the folder chose the address, so only the folder's own token
+/// goes there. That token does not replace one that the user has given, which may allow less.
+fn in_folder(service: ServiceKind, folder: &DevFolder, has_other_token: bool) -> Result<Endpoint> {
+    let base = base_url(service, &folder.url(service.name()).ok_or_else(|| not_running(service))?)?;
+    let token = if has_other_token { None } else { folder.token(service.token_name()) };
+    let mut endpoint = Endpoint::new(service, base, token)?;
+    endpoint.is_from_folder = true;
+    Ok(endpoint)
 }
 
 fn base_url(service: ServiceKind, text: &str) -> Result<Url> {

@@ -36,9 +36,9 @@ All commands have these options. The variable sets the same value.
   --json                              print one JSON object per line
 
 In a folder where `hooksctl dev` has run, hooksctl finds the addresses, the
-database and the tokens itself. Elsewhere, `hooksctl login` saves a token for
-the inspector. Prefer HOOKS_TOKEN to --token, because other users of this
-machine can read command lines.
+database and the tokens itself; another token needs its address, too. Elsewhere,
+`hooksctl login` saves a token for the inspector. Prefer HOOKS_TOKEN to --token,
+because other users of this machine can read command lines.
 
 Commands that use the database need HOOKS_DATABASE_URL. NO_COLOR disables
 colours.

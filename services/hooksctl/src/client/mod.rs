@@ -83,6 +83,8 @@ impl ServiceKind {
 pub struct Endpoint {
     pub service: ServiceKind,
     pub base: Url,
+    /// Whether `.hooks/urls` gave the address, and not the user.
+    pub is_from_folder: bool,
     token: Option<Secret>,
     http: reqwest::Client,
 }
@@ -105,7 +107,7 @@ impl Endpoint {
             .redirect(reqwest::redirect::Policy::none())
             .build()
             .context("the HTTP client cannot be set up")?;
-        Ok(Self { service, base, token, http })
+        Ok(Self { service, base, is_from_folder: false, token, http })
     }
 
     /// The base URL for errors, with the proxy that requests go through. The proxy's password is left out.
@@ -144,6 +146,19 @@ impl Endpoint {
         self.token.is_some()
     }
 
+    /// The variables to set so that requests have a token.
+    pub fn token_variables(&self) -> String {
+        match self.is_from_folder {
+            true => format!("HOOKS_TOKEN and {}", self.service.variable()),
+            false => "HOOKS_TOKEN".to_owned(),
+        }
+    }
+
+    /// Fails if the address is from `.hooks/urls`. For commands that send or get a token of the user.
+    pub fn expect_named(&self) -> Result<(), CommandError> {
+        if self.is_from_folder { Err(CommandError::usage(not_named(self))) } else { Ok(()) }
+    }
+
     /// A request with the token. If there is none, the error says how to get one.
     pub fn request(&self, method: reqwest::Method, url: Url) -> Result<reqwest::RequestBuilder> {
         let token = self.token.as_ref().ok_or_else(|| CommandError::usage(no_token(self)))?;
@@ -156,7 +171,22 @@ impl Endpoint {
     }
 }
 
+fn not_named(endpoint: &Endpoint) -> String {
+    let (service, origin) = (endpoint.service, endpoint.base.origin().ascii_serialization());
+    let text = format!(
+        "the address of the {} service is from .hooks/urls, so it gets only a token from .hooks/tokens, and only \
+         without HOOKS_TOKEN and --token. To use another token, name the address with {} or {}",
+        service.name(),
+        service.flag(),
+        service.variable()
+    );
+    with_commands(&text, &[("if it is your relay", &format!("export {}={origin}", service.variable()))])
+}
+
 fn no_token(endpoint: &Endpoint) -> String {
+    if endpoint.is_from_folder {
+        return not_named(endpoint);
+    }
     let service = endpoint.service;
     let login = format!("hooksctl login --server {}", endpoint.base);
     let (way, commands) = match service {

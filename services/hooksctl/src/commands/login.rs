@@ -40,6 +40,7 @@ pub struct WhoamiArgs {}
 
 pub async fn login(global: &Global, args: LoginArgs) -> Result<()> {
     let inspector = global.inspector()?;
+    inspector.expect_named()?;
     let request = StartPairingRequest { scopes: Some(vec!["account".to_owned()]), admin: args.admin };
     let started = inspector.start_pairing(&request).await?;
     let paint = Paint::stderr();
@@ -48,7 +49,7 @@ pub async fn login(global: &Global, args: LoginArgs) -> Result<()> {
     let token = unless_interrupted(wait(&inspector, &started)).await?;
     let path = logins::save(&inspector.base, &token)?;
     // Subscribe gets the token by itself only if it is on the inspector's host.
-    if global.server.is_some() {
+    if global.server.as_ref().is_some_and(|server| !server.is_empty()) {
         logins::save(&global.subscribe()?.base, &token)?;
     }
     note(&format!("Signed in. The token is in {}.", path.display()));
@@ -71,6 +72,7 @@ async fn wait(inspector: &Inspector, started: &PairingCodes) -> Result<Secret> {
 
 pub async fn logout(global: &Global, _: LogoutArgs) -> Result<()> {
     let inspector = global.inspector()?;
+    inspector.expect_named()?;
     let base = &inspector.base;
     let Some(token) = logins::find(base) else {
         note(&format!("Not signed in at {base}"));

@@ -10,12 +10,12 @@ use crate::discovery::DevFolder;
 use crate::error::CommandError;
 use crate::output::{own_command, with_commands};
 use anyhow::Result;
+use hooks_core::Secret;
 use hooks_core::db::{
     Connection, ConnectionOptions, Failure, SchemaState, Target, check_schema, connect as open, describe,
     failure_kind,
 };
 use hooks_core::sealed::{KEYS_FILE_VARIABLE, KEYS_VARIABLE, Keyring};
-use hooks_core::{ExposeSecret as _, Secret};
 
 /// The database URL from `HOOKS_DATABASE_URL`, or that of the database that `hooksctl dev` runs in this folder.
 pub fn url() -> Option<Secret> {
@@ -28,10 +28,8 @@ pub fn url() -> Option<Secret> {
 pub fn keyring() -> Result<Keyring> {
     let set = |name: &str| std::env::var(name).ok().filter(|text| !text.is_empty());
     let has_keys = [KEYS_VARIABLE, KEYS_FILE_VARIABLE].iter().any(|name| set(name).is_some());
-    let runs_database = |folder: &DevFolder| {
-        let is_own = |url: String| folder.database_url().is_some_and(|own| own.expose_secret() == url);
-        set("HOOKS_DATABASE_URL").is_none_or(is_own)
-    };
+    let runs_database =
+        |folder: &DevFolder| set("HOOKS_DATABASE_URL").is_none_or(|url| folder.uses_database(&url));
     let folder = DevFolder::find().filter(|folder| !has_keys && runs_database(folder));
     let dev_keys = folder.and_then(|folder| folder.secret_keys_file());
     let env = |name: &str| match &dev_keys {

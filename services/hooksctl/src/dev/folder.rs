@@ -1,6 +1,6 @@
 //! The `.hooks` folder of a running `dev`: locked, and readable by the current user only.
 
-use crate::discovery::{LOCK, NAME};
+use crate::discovery::{LOCK, NAME, own};
 use crate::error::CommandError;
 use crate::output::with_commands;
 use anyhow::{Context, Result};
@@ -25,6 +25,13 @@ impl Folder {
             .mode(0o700)
             .create(&path)
             .with_context(|| format!("{} cannot be made", path.display()))?;
+        // A stranger's folder could set the tokens, make PostgreSQL run commands, or link to files that `dev` overwrites.
+        own(&path).map_err(|why| {
+            let place = path.display();
+            CommandError::rejected(format!(
+                "{place} is not used: {why}. If it came with a repository, delete it"
+            ))
+        })?;
         let lock = lock(&path)?;
         let folder = Self { path, _lock: lock };
         folder.write(".gitignore", "*\n")?;

@@ -17,6 +17,7 @@ mod export;
 mod filter;
 mod filtered;
 mod first_minutes;
+mod foreign_folder;
 mod forward;
 mod managed_sources;
 mod mcp;

@@ -165,7 +165,15 @@ fn phrase(event: &AuditEvent, rejected: bool) -> String {
         }
         "event.replay_to_listeners" => "replayed",
         "event.erase" if event.target_id.contains('/') => "erased",
-        "event.erase" => return format!("erased {}", counted(event.affected, "event")),
+        "event.erase" => {
+            let details = event.metadata.as_ref();
+            return match details.and_then(|details| details.get("deleted_rejected_requests")?.as_i64()) {
+                Some(rejected @ 1..) if event.affected == 0 => {
+                    format!("deleted {}", counted(rejected, "rejected request"))
+                }
+                _ => format!("erased {}", counted(event.affected, "event")),
+            };
+        }
         "event.redeliver" => "sent again",
         other => other,
     };

@@ -16,5 +16,5 @@ pub async fn erase(
     Json(new): Json<NewErasure>,
 ) -> Result<Json<ErasureResult>, Error> {
     let db = context.connection().await?;
-    Ok(Json(super::erase(&db, &context.actor(), &new.events).await?))
+    Ok(Json(super::erase(&db, &context.actor(), &new).await?))
 }

@@ -9,18 +9,24 @@ mod scan;
 pub mod store;
 
 use crate::http::error::Error;
-use hooks_api::erasure::{ErasureResult, EventKey, MAX_EVENTS};
+use hooks_api::erasure::{ErasureResult, EventKey, MAX_EVENTS, NewErasure};
 use hooks_core::audit::{Actor, Entry, record};
 use hooks_core::db::{Connection, transaction};
 use serde_json::json;
 use std::collections::BTreeSet;
 
-/// Erases the events and adds one entry to the audit log, in one transaction.
-async fn erase(db: &Connection, actor: &Actor, events: &[EventKey]) -> Result<ErasureResult, Error> {
-    check_count(events)?;
+/// Erases the events, deletes the rejected requests and adds one entry to the audit log, in one transaction.
+async fn erase(db: &Connection, actor: &Actor, erasure: &NewErasure) -> Result<ErasureResult, Error> {
+    let NewErasure { events, rejected_requests } = erasure;
+    if rejected_requests.len() > MAX_EVENTS {
+        return Err(Error::invalid(format!("rejected_requests: must have at most {MAX_EVENTS} items")));
+    }
+    if !events.is_empty() || rejected_requests.is_empty() {
+        check_count(events)?;
+    }
     transaction(db, async {
-        let result = store::erase(db, events).await?;
-        if result.erased > 0 {
+        let result = store::erase(db, erasure).await?;
+        if result.erased + result.deleted_rejected_requests > 0 {
             record(db, actor, audit_entry(events, result)).await?;
         }
         Ok(result)
@@ -41,6 +47,11 @@ fn audit_entry(events: &[EventKey], result: ErasureResult) -> Entry {
         _ => "events".to_owned(),
     };
     let sources: BTreeSet<&str> = events.iter().map(|event| event.source.as_str()).collect();
-    let details = json!({"events": result.erased, "sources": sources, "cancelled_deliveries": result.cancelled_deliveries});
+    let details = json!({
+        "events": result.erased,
+        "sources": sources,
+        "cancelled_deliveries": result.cancelled_deliveries,
+        "deleted_rejected_requests": result.deleted_rejected_requests,
+    });
     Entry::new("event.erase", subject).affected(result.erased).details(details)
 }

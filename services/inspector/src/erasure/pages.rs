@@ -6,7 +6,7 @@ use crate::http::{RequestContext, Response};
 use crate::ui::fields::button;
 use crate::ui::layout::detail;
 use crate::ui::links::event_path;
-use hooks_api::erasure::EventKey;
+use hooks_api::erasure::{EventKey, NewErasure};
 use maud::html;
 
 fn event_key(context: &RequestContext) -> Result<EventKey, Error> {
@@ -24,6 +24,7 @@ pub async fn confirm(context: RequestContext) -> Result<Response, Error> {
             li { "Its body, headers, path and sender's address are erased, with the responses of receivers." }
             li { "Its pending and failed deliveries are cancelled, and nobody can replay it." }
             li { "Its number, ids, type and time stay." }
+            li { "Rejected requests with the same data stay. " code { "hooksctl events erase --containing" } " deletes them." }
         }
         p {
             "You cannot undo this. Backups and receivers keep their copies: see "
@@ -40,6 +41,7 @@ pub async fn confirm(context: RequestContext) -> Result<Response, Error> {
 pub async fn erase(context: RequestContext) -> Result<Response, Error> {
     let event = event_key(&context)?;
     let here = event_path(&event.source, event.sequence, "");
-    super::erase(&*context.connection().await?, &context.actor(), &[event]).await?;
+    let erasure = NewErasure { events: vec![event], ..NewErasure::default() };
+    super::erase(&*context.connection().await?, &context.actor(), &erasure).await?;
     Ok(Response::see(here))
 }

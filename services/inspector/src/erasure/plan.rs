@@ -26,8 +26,9 @@ pub async fn plan(context: &RequestContext, query: ErasureQuery) -> Result<Erasu
         (false, None, None) => named(&db, &query).await,
         (true, Some(_), None) => matching(context, &db, query).await,
         (true, None, Some(text)) => {
-            let scan = Scan { needle: Needle::new(text)?, from: query.from, until: query.until };
+            let needle = Needle::new(text)?;
             let heads = chosen_heads(context, &db, &query.sources).await?;
+            let scan = Scan { needle, sources: query.sources, from: query.from, until: query.until };
             scan.run(&db, &heads, paging::decode(query.cursor.as_deref())?).await
         }
         _ => Err(Error::invalid("exactly one of `events`, `q` and `containing` is required")),

@@ -1,12 +1,12 @@
-//! Reads every stored event, source by source and oldest first, and looks for a text. It does not use the search index,
-//! which has only whole values.
+//! Reads the rejected requests, then every stored event, source by source and oldest first, and looks for a text. It does
+//! not use the search index, which has only whole values.
 
 use super::needle::{Finding, Needle};
-use super::store::{self, Content};
+use super::store::{self, Content, Rejected};
 use crate::http::error::Error;
 use crate::http::paging;
 use hooks_api::Timestamp;
-use hooks_api::erasure::{ErasurePlan, MAX_EVENTS, PlannedEvent};
+use hooks_api::erasure::{ErasurePlan, MAX_EVENTS};
 use hooks_core::db::Connection;
 use hooks_core::event::decode_headers;
 use hooks_core::event_days::day_after;
@@ -18,9 +18,13 @@ const SCAN_TIME: Duration = Duration::from_secs(3);
 
 /// A source, and the sequence up to which it has been scanned. Sources whose names sort before it are done.
 type Position = (String, i64);
+/// Stands for the rejected requests in a [`Position`], whose number is then an id. It sorts before every source.
+const REJECTED: &str = "";
 
 pub struct Scan {
     pub needle: Needle,
+    /// Empty for all sources.
+    pub sources: Vec<String>,
     pub from: Option<Timestamp>,
     pub until: Option<Timestamp>,
 }
@@ -35,6 +39,15 @@ impl Scan {
     ) -> Result<ErasurePlan, Error> {
         let (first, first_after) = start.unwrap_or_default();
         let (mut plan, deadline) = (ErasurePlan::default(), Instant::now() + SCAN_TIME);
+        if first == REJECTED {
+            let mut after = first_after;
+            while let Some(reached) = self.step_rejected(db, after, deadline, &mut plan).await? {
+                after = reached;
+                if Instant::now() > deadline || plan.rejected_requests.len() >= MAX_EVENTS {
+                    return Ok(ErasurePlan { next: Some(paging::encode(&(REJECTED, after))), ..plan });
+                }
+            }
+        }
         for (source, head) in heads.range(first.clone()..) {
             let mut after = if *source == first { first_after } else { 0 };
             while after < *head {
@@ -45,6 +58,30 @@ impl Scan {
             }
         }
         Ok(plan)
+    }
+
+    /// Scans the next rejected requests. Returns the id that it has reached, or None if there are no more.
+    ///
+    /// Those that cannot be read are planned, too. Their bodies are often cut off, and nothing depends on them.
+    async fn step_rejected(
+        &self,
+        db: &Connection,
+        after: i64,
+        deadline: Instant,
+        plan: &mut ErasurePlan,
+    ) -> Result<Option<i64>, Error> {
+        let batch = store::rejected(db, after, &self.sources, self.from, self.until).await?;
+        let needle = self.needle.clone();
+        let examined = examine(batch, deadline, move |request: Rejected| {
+            let mut headers = decode_headers(&request.headers);
+            // A reason can quote a body that is not stored.
+            headers.extend(request.reasons.into_iter().map(|reason| (Vec::new(), reason.into_bytes())));
+            (request.id, needle.search(&request.target, &headers, &request.body.into()))
+        });
+        let examined = examined.await?;
+        let found = examined.iter().filter(|(_, finding)| *finding != Finding::Absent);
+        plan.rejected_requests.extend(found.map(|(id, _)| id));
+        Ok(examined.last().map(|(id, _)| *id))
     }
 
     /// Scans the next events of one day. Returns the sequence that it has reached, or None if the source has no more.
@@ -61,10 +98,12 @@ impl Scan {
         let until = self.until.map_or(span.day.end(), |until| until.0.min(span.day.end()));
         let batch = store::contents(db, source, after, from..until).await?;
         let needle = self.needle.clone();
-        // Decompressing and decoding take a while, which must not hold up other requests.
-        let examined = tokio::task::spawn_blocking(move || examine(&needle, batch, deadline));
+        let examined = examine(batch, deadline, move |content: Content| {
+            let headers = decode_headers(&content.headers);
+            (content.event, needle.search(&content.target, &headers, &content.body.into()))
+        });
         let mut reached = span.last_sequence;
-        for (event, finding) in examined.await.map_err(|_| Error::Internal)? {
+        for (event, finding) in examined.await? {
             reached = Some(event.sequence);
             plan.scanned += 1;
             match finding {
@@ -77,15 +116,22 @@ impl Scan {
     }
 }
 
-/// Examines the events in order until the deadline, but at least one.
-fn examine(needle: &Needle, batch: Vec<Content>, deadline: Instant) -> Vec<(PlannedEvent, Finding)> {
-    let mut examined = Vec::new();
-    for content in batch {
-        let finding = needle.search(&content.target, &decode_headers(&content.headers), &content.body.into());
-        examined.push((content.event, finding));
-        if Instant::now() > deadline {
-            break;
+/// Examines the requests in order until the deadline, but at least one.
+async fn examine<R: Send + 'static, F: Send + 'static>(
+    batch: Vec<R>,
+    deadline: Instant,
+    search: impl Fn(R) -> F + Send + 'static,
+) -> Result<Vec<F>, Error> {
+    // Decompressing and decoding take a while, which must not hold up other requests.
+    let examining = tokio::task::spawn_blocking(move || {
+        let mut examined = Vec::new();
+        for request in batch {
+            examined.push(search(request));
+            if Instant::now() > deadline {
+                break;
+            }
         }
-    }
-    examined
+        examined
+    });
+    examining.await.map_err(|_| Error::Internal)
 }

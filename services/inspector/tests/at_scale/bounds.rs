@@ -56,6 +56,9 @@ const NOT_WALKED: &[&str] = &[
     "erased::SHOW",
     // The scan before an erasure reads the whole log on purpose. tests/it/plans.rs checks the plan of each step.
     "store::CONTENTS",
+    // An erasure reads and changes the rows of one block at a time, by their primary key.
+    "index::BLOCK_PARTS",
+    "index::REPLACE",
     // Reads deliveries only while a partition is detached.
     "store::RETURNING_DAY",
 ];

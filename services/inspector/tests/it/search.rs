@@ -2,10 +2,13 @@
 
 use crate::events::all;
 use crate::test_app::{As, Stored, TestApp};
+use hooks_testkit::until;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom as _;
 use rand::{Rng as _, SeedableRng as _};
 use serde_json::{Value, json};
+use std::collections::BTreeSet;
+use std::time::Duration;
 use url::form_urlencoded::byte_serialize;
 
 /// Sources whose credentials have names that do not look like one.
@@ -213,4 +216,71 @@ async fn erased_event_is_neither_found_nor_completed() {
         assert_eq!(search(&app, &admin, text).await, [0; 0], "{text}");
     }
     assert_eq!(completions(&app, As::Token(&admin), "prefix=type").await, ["type=second"]);
+}
+
+/// The events that have an entry in the index, as anybody with a copy of the table can work out.
+async fn events_in_index(app: &TestApp) -> BTreeSet<i64> {
+    let mut sequences = BTreeSet::new();
+    for row in app.db.query("select last_sequence, terms from search_terms where source = 'alpha'", &[]).await
+    {
+        let (first, mut entry) = (row.get::<_, i64>(0) & !1023, 0);
+        for number in row.get::<_, &[u8]>(1).split_inclusive(|byte| *byte < 0x80) {
+            entry += number.iter().rev().fold(0, |sum, byte| (sum << 7) | i64::from(byte & 0x7f));
+            sequences.insert(first + entry % 1024);
+        }
+    }
+    sequences
+}
+
+async fn erase(app: &TestApp, token: &str, sequences: &[i64]) {
+    let events: Vec<Value> = sequences.iter().map(|n| json!({"source": "alpha", "sequence": n})).collect();
+    let response = app.call(As::Token(token), "POST", "/api/erasures", json!({"events": events})).await;
+    assert_eq!(response.json()["erased"], sequences.len(), "{}", response.text());
+}
+
+#[tokio::test]
+async fn index_has_no_entry_of_an_erased_event() {
+    let app = TestApp::open().await;
+    let admin = app.admin_token().await;
+    // A complete block, which is in slices, and a piece.
+    let bodies: Vec<Value> = (1..=1_030).map(|n| json!({"phone": format!("tel{n}")})).collect();
+    store(&app, "alpha", "1 hour", &bodies).await;
+    app.indexed().await;
+    assert_eq!(events_in_index(&app).await.len(), 1_030);
+
+    let erased = [5, 1_023, 1_024, 1_030];
+    erase(&app, &admin, &erased).await;
+    let others: BTreeSet<i64> = (1..=1_030).filter(|n| !erased.contains(n)).collect();
+    assert_eq!(events_in_index(&app).await, others);
+    assert_eq!(search(&app, &admin, "tel6").await, [6]);
+    assert_eq!(search(&app, &admin, "tel1029").await, [1_029]);
+
+    // An indexer that comes after the erasure adds nothing for them.
+    app.db.execute("delete from search_terms", &[]).await;
+    app.indexed().await;
+    assert_eq!(events_in_index(&app).await, others);
+}
+
+#[tokio::test]
+async fn erasure_removes_the_entries_that_the_indexer_is_writing() {
+    let app = TestApp::open().await;
+    let admin = app.admin_token().await;
+    store(&app, "alpha", "1 hour", &[json!({"phone": "tel1"}), json!({"phone": "tel2"})]).await;
+    app.indexed().await;
+    // Like an indexer that has read both events, and has not committed yet.
+    let indexer = app.db.client().await;
+    let lock = "select pg_advisory_lock(7523094288207667817);
+        create temporary table pending as select * from search_terms; delete from search_terms";
+    indexer.batch_execute(lock).await.expect("the lock");
+    let finish = async {
+        let waiting = "select from pg_locks where locktype = 'advisory' and not granted
+            and database = (select oid from pg_database where datname = current_database())";
+        let is_waiting = async || !app.db.query(waiting, &[]).await.is_empty();
+        until(Duration::from_secs(20), "the erasure to wait", is_waiting).await;
+        let write = "insert into search_terms select * from pending";
+        indexer.batch_execute(write).await.expect("the entries");
+        indexer.batch_execute("select pg_advisory_unlock_all()").await.expect("unlocked");
+    };
+    tokio::join!(erase(&app, &admin, &[1]), finish);
+    assert_eq!(events_in_index(&app).await, BTreeSet::from([2]));
 }

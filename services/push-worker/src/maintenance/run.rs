@@ -87,6 +87,7 @@ async fn purge_tables(
     }
     connection.run(statements::PURGE_SEARCH, &[]).await?;
     connection.run(statements::PURGE_DUPLICATES, &[]).await?;
+    connection.run(statements::CLEAR_ERASED_KEYS, &[]).await?;
     connection.run(statements::PURGE_NOTICES, &[]).await?;
     connection.run(statements::PURGE_TESTS, &[]).await?;
     connection.run(statements::PURGE_INCIDENTS, &[]).await?;

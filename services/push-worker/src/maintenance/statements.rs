@@ -85,6 +85,8 @@ hooks_core::statements! {
          where not exists (
              select from hooks_relay.event_days e
              where e.source = d.source and e.day = (d.received_at at time zone 'UTC')::date)";
+    /// Clears the duplicate keys of erased events, once no `dedupe_window` reaches them.
+    pub CLEAR_ERASED_KEYS = "select hooks_relay.clear_erased_keys()";
     /// Deletes rate limits of `hooks.system` events that have not been used for a day.
     pub PURGE_NOTICES = "delete from hooks_relay.system_notices where suppressed = 0 and announced_at < now() - interval '1 day'";
     /// Tests contain responses, so they are not kept for long.

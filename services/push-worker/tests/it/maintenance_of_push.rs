@@ -155,3 +155,25 @@ async fn retention_below_a_day_also_deletes_the_rows_that_refer_to_deleted_event
     assert_eq!(left("select sequence from duplicates order by 1").await, [2000, 3600]);
     assert_eq!(left("select last_sequence from search_terms order by 1").await, [1023, 2047, 4000]);
 }
+
+#[tokio::test]
+async fn erased_event_loses_its_duplicate_key_when_no_window_reaches_it() {
+    let rig = Rig::new().await;
+    store(&rig.db, "render", "4 days", 2).await;
+    store(&rig.db, "other", "1 hour", 1).await;
+    let with_key = async || {
+        let sql = "select string_agg(source || '/' || sequence, ' ' order by source, sequence) from events
+            where dedupe_key = ''";
+        rig.db.query_one(sql, &[]).await.get::<_, String>(0)
+    };
+    rig.db.execute("select erase_events('{render,other}', '{1,1}')", &[]).await;
+    assert_eq!(with_key().await, "other/1 render/2");
+    run(&open(&rig.db).await).await;
+    assert_eq!(with_key().await, "other/1 render/2");
+
+    rig.db
+        .execute("update erased_events set key_needed_until = key_needed_until - interval '72 hours'", &[])
+        .await;
+    run(&open(&rig.db).await).await;
+    assert_eq!(with_key().await, "render/2");
+}

@@ -54,6 +54,7 @@ impl DedupeWindow {
             return Ok(DedupeWindow::Off);
         }
         match super::parse_duration(text)? {
+            // `erase_events()` keeps the key of an erased event for this long.
             window if window > Duration::from_secs(72 * 3600) => {
                 Err(format!("`{text}` is too long: use at most 72h, or `off`").into())
             }

@@ -54,6 +54,12 @@ fn reference(inner: &str, env: Env<'_>) -> Result<String, FieldError> {
                     themselves, use `$${`"
             .into());
     }
+    // hooksctl reads the file of the current folder, which may have come with a repository.
+    if name == "HOOKS_TOKEN" {
+        return Err(
+            "HOOKS_TOKEN is the token of hooksctl, which a file cannot use: use another variable".into()
+        );
+    }
     match (env(name).filter(|value| default.is_none() || !value.is_empty()), default) {
         (Some(value), _) => Ok(value),
         (None, Some(default)) => Ok(default.to_owned()),

@@ -89,6 +89,18 @@ impl Target {
         })
     }
 
+    /// Whether every host is a Unix socket, a loopback address or `localhost`.
+    pub fn is_local(&self) -> bool {
+        self.hosts.entries.iter().all(|server| match (server.address, &server.host) {
+            (Some(address), _) => address.is_loopback(),
+            (None, Host::Unix(_)) => true,
+            (None, Host::Tcp(name)) => {
+                name == "localhost"
+                    || name.parse().is_ok_and(|address: std::net::IpAddr| address.is_loopback())
+            }
+        })
+    }
+
     /// Parses `database_url`.
     ///
     /// # Errors

@@ -45,7 +45,7 @@ pub async fn examine(config: Option<&Config>, args: &Args, report: &mut Report) 
     let took = latency(started.elapsed());
     server(&connection, &target.describe(), &took, report).await?;
     compare_clock(&connection, report).await?;
-    listen(config, &target, report).await?;
+    listen(config, args, &target, report).await?;
     match check_schema(&connection).await.map_err(failed)? {
         SchemaState::Fits => {
             report.add(Finding::good("schema", "fits this build").brief("schema current"))?
@@ -168,10 +168,15 @@ async fn outboxes(connection: &Connection, config: Option<&Config>, report: &mut
     Ok(())
 }
 
-async fn listen(config: Option<&Config>, target: &Target, report: &mut Report) -> Result<()> {
+async fn listen(config: Option<&Config>, args: &Args, target: &Target, report: &mut Report) -> Result<()> {
     let target = match config.map(|config| &config.listen) {
         Some(Listen::Off) => {
             return report.add(Finding::skipped("listen", "listen_database_url is off: the services poll"));
+        }
+        // The file may have come with a repository, and the URL can contain any environment variable.
+        Some(Listen::Url(_)) if args.config.is_none() => {
+            let advice = "to connect to listen_database_url, add --config hooks.yaml";
+            return report.add(Finding::skipped("listen", advice));
         }
         Some(Listen::Url(url)) => match Target::parse(url) {
             Ok(target) => target,

@@ -30,9 +30,11 @@ pub struct Args {
     /// Source whose stream to check [default: the first]
     #[arg(long, value_name = "SOURCE")]
     source: Option<String>,
-    /// Configuration file
-    #[arg(long, env = "HOOKS_CONFIG", default_value = "hooks.yaml", value_name = "FILE", hide_env = true)]
-    config: PathBuf,
+    /// Configuration file [default: hooks.yaml]
+    ///
+    /// `doctor` connects to its `listen_database_url` only if you name the file, here or in HOOKS_CONFIG.
+    #[arg(long, env = "HOOKS_CONFIG", value_name = "FILE", hide_env = true)]
+    config: Option<PathBuf>,
     /// Show every check
     #[arg(long, short = 'v')]
     verbose: bool,
@@ -87,12 +89,13 @@ fn first_source(config: &Config) -> String {
 }
 
 fn read_config(args: &Args, report: &mut Report) -> Result<Option<Config>> {
-    let name = args.config.display();
-    if !args.config.exists() {
+    let path = args.config.clone().unwrap_or_else(|| "hooks.yaml".into());
+    let name = path.display();
+    if !path.exists() {
         report.add(Finding::skipped("config", format!("there is no {name} here")))?;
         return Ok(None);
     }
-    match config::load(&args.config, Service::Reader) {
+    match config::load(&path, Service::Reader) {
         Ok(config) => {
             let plural = if config.file_sources().len() == 1 { "" } else { "s" };
             let sources = format!("{} source{plural}", config.file_sources().len());

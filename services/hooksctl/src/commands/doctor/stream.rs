@@ -19,7 +19,8 @@ pub async fn examine(endpoint: &Endpoint, source: Option<&str>, report: &mut Rep
         return report.add(Finding::skipped("stream", "no source is known: name one with --source"));
     };
     if !endpoint.has_token() {
-        return report.add(Finding::skipped("stream", "no listener token: set HOOKS_TOKEN"));
+        let advice = format!("no listener token: set {}", endpoint.token_variables());
+        return report.add(Finding::skipped("stream", advice));
     }
     report.add(match watch(endpoint, source, report.is_thorough()).await {
         Ok(finding) => finding,

@@ -27,7 +27,8 @@ const EXPIRY_NOTICE: Duration = Duration::days(14);
 /// that the sources were checked there.
 pub async fn examine(inspector: &Inspector, has_database: bool, report: &mut Report) -> Result<()> {
     if !inspector.has_token() {
-        return report.add(Finding::skipped("deliveries", "no administrator token: set HOOKS_TOKEN"));
+        let advice = format!("no administrator token: set {}", inspector.token_variables());
+        return report.add(Finding::skipped("deliveries", advice));
     }
     let sources = if has_database { Ok(Vec::new()) } else { sources(inspector).await };
     for (name, findings) in [

@@ -21,6 +21,11 @@ const SHOWN_UNREADABLE: usize = 5;
 /// Bounds the memory of a plan to about 100 MB.
 const MAX_PLANNED: usize = 1_000_000;
 
+/// An erasure rewrites the search index in blocks of this many events.
+const BLOCK_EVENTS: i64 = 1024;
+/// The most blocks of one request. Each can have several megabytes, and the request must end within 30 seconds.
+const MAX_BLOCKS: usize = 50;
+
 const COLUMNS: [Column; 3] = [Column::left("Event"), Column::left("Type"), Column::left("Received")];
 
 /// Erase the content of events, for good
@@ -41,8 +46,8 @@ pub struct Args {
     /// Events with this text anywhere; - reads it
     ///
     /// Scans the body, headers and path of every stored event. Ignores case, matches parts of values, and decodes JSON
-    /// escapes, forms and compressed bodies. With -, reads one line from standard input, which keeps the text out of
-    /// your shell's history.
+    /// escapes, forms and compressed bodies. Also deletes the rejected requests that contain the text. With -, reads
+    /// one line from standard input, which keeps the text out of your shell's history.
     #[arg(long, value_name = "TEXT")]
     containing: Option<String>,
     #[command(flatten)]
@@ -79,16 +84,23 @@ pub async fn run(global: &Global, args: Args) -> Result<()> {
     if args.dry_run {
         return Ok(());
     }
-    if plan.events.is_empty() {
+    if plan.events.is_empty() && plan.rejected_requests.is_empty() {
         return Err(CommandError::not_found("no events to erase").into());
     }
-    confirm(args.yes, &format!("Erase {}? You cannot undo this.", events(plan.events.len())))?;
-    let result = erase(&inspector, &plan.events).await?;
+    let and_rejected = match plan.rejected_requests.len() {
+        0 => String::new(),
+        count => format!(" and {}", rejected_requests(count as i64)),
+    };
+    confirm(args.yes, &format!("Erase {}{and_rejected}? You cannot undo this.", events(plan.events.len())))?;
+    let result = erase(&inspector, &plan).await?;
     if global.json {
         return json_line(&result);
     }
     let cancelled = counted(result.cancelled_deliveries, "delivery", "deliveries");
     done(&format!("erased {} and cancelled {cancelled}", counted(result.erased, "event", "events")));
+    if !plan.rejected_requests.is_empty() {
+        done(&format!("deleted {}", rejected_requests(result.deleted_rejected_requests)));
+    }
     Ok(())
 }
 
@@ -117,6 +129,7 @@ async fn whole_plan(global: &Global, inspector: &Inspector, mut query: ErasureQu
         let part = inspector.plan_erasure(&query).await.inspect_err(|_| screen.clear())?;
         plan.events.extend(part.events);
         plan.unreadable.extend(part.unreadable);
+        plan.rejected_requests.extend(part.rejected_requests);
         plan.scanned += part.scanned;
         query.cursor = part.next;
         if query.cursor.is_none() {
@@ -148,18 +161,41 @@ fn summarize(query: &ErasureQuery, plan: &ErasurePlan) {
         let more = if plan.unreadable.len() > names.len() { " and others" } else { "" };
         note(&format!("Check these yourself, because they stay: {}{more}", printable(&names.join(", "))));
     }
+    let rejected = rejected_requests(plan.rejected_requests.len() as i64);
+    note(&format!("Found {rejected} with the text, or with a body that could not be read."));
 }
 
-async fn erase(inspector: &Inspector, planned: &[PlannedEvent]) -> Result<ErasureResult> {
+async fn erase(inspector: &Inspector, plan: &ErasurePlan) -> Result<ErasureResult> {
     let mut total = ErasureResult::default();
-    for part in planned.chunks(MAX_EVENTS) {
-        let erasure = NewErasure { events: part.iter().map(PlannedEvent::key).collect() };
-        let progress = || format!("stopped after {} of {}", total.erased, events(planned.len()));
+    for erasure in erasures(plan) {
+        let progress = || format!("stopped after {} of {}", total.erased, events(plan.events.len()));
         let result = inspector.erase(&erasure).await.with_context(progress)?;
         total.erased += result.erased;
         total.cancelled_deliveries += result.cancelled_deliveries;
+        total.deleted_rejected_requests += result.deleted_rejected_requests;
     }
     Ok(total)
+}
+
+/// Divides a plan into requests.
+fn erasures(plan: &ErasurePlan) -> Vec<NewErasure> {
+    let block = |event: &EventKey| (event.source.clone(), event.sequence / BLOCK_EVENTS);
+    let mut events: Vec<EventKey> = plan.events.iter().map(PlannedEvent::key).collect();
+    events.sort_by_cached_key(block);
+    let mut erasures = Vec::new();
+    for part in events.chunks(MAX_EVENTS) {
+        let blocks: Vec<&[EventKey]> = part.chunk_by(|one, next| block(one) == block(next)).collect();
+        let parts = blocks.chunks(MAX_BLOCKS).map(<[_]>::concat);
+        erasures.extend(parts.map(|events| NewErasure { events, ..NewErasure::default() }));
+    }
+    let rejected = plan.rejected_requests.chunks(MAX_EVENTS);
+    erasures
+        .extend(rejected.map(|ids| NewErasure { rejected_requests: ids.to_vec(), ..NewErasure::default() }));
+    erasures
+}
+
+fn rejected_requests(count: i64) -> String {
+    counted(count, "rejected request", "rejected requests")
 }
 
 fn events(count: usize) -> String {

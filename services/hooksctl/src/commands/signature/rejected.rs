@@ -81,7 +81,7 @@ fn verify_again(
     secret: Option<Secret>,
     detail: &RejectedRequestDetail,
 ) -> Option<String> {
-    let RejectedRequestDetail { rejected, target, headers, remote_addr, body_base64 } = detail;
+    let RejectedRequestDetail { rejected, target, headers, remote_addr, body_base64, .. } = detail;
     // These rejections have nothing to do with the signature.
     if matches!(rejected.status, 405 | 408 | 413 | 500 | 508) || target.starts_with("/publish/") {
         return None;

@@ -1,7 +1,8 @@
 //! The SQL of erasures, with typed functions around it.
 
+use crate::events::store::index;
 use hooks_api::Timestamp;
-use hooks_api::erasure::{ErasureResult, EventKey, PlannedEvent};
+use hooks_api::erasure::{ErasureResult, EventKey, NewErasure, PlannedEvent};
 use hooks_core::db::{Connection, FromRow, StoreError};
 use hooks_core::event_days::day_containing;
 use std::ops::Range;
@@ -14,13 +15,26 @@ hooks_core::statements! {
     INTACT =
         "select source, sequence, event_type, received_at from hooks_relay.events
          where source = $1 and sequence = $2 and received_at >= $3 and received_at < $4 and erased_at is null";
-    /// Erases the events $2 of the sources $1.
-    ERASE = "select events as erased, cancelled as cancelled_deliveries from hooks_relay.erase_events($1, $2)";
+    /// The next $5 rejected requests after the id $1, of the sources $2 or of all if it is empty, in [$3, $4). Null
+    /// bounds are open.
+    REJECTED =
+        "select id, target, headers, body, reasons from hooks_relay.rejected_requests
+         where id > $1 and (cardinality($2::text[]) = 0 or source = any($2))
+             and at >= coalesce($3::timestamptz, '-infinity') and at < coalesce($4::timestamptz, 'infinity')
+         order by id limit $5";
+    /// Erases the events $2 of the sources $1, and deletes the rejected requests $3.
+    ERASE =
+        "with deleted as (delete from hooks_relay.rejected_requests where id = any($3) returning id)
+         select events as erased, cancelled as cancelled_deliveries,
+             (select count(*) from deleted) as deleted_rejected_requests
+         from hooks_relay.erase_events($1, $2)";
 }
 
 /// The most events, and about the most bytes of bodies, that a scan holds in memory.
 const BATCH_EVENTS: i64 = 200;
 const BATCH_BYTES: i64 = 8 << 20;
+/// Rejected requests that a scan holds in memory. Each has at most 64 KiB of its body.
+const BATCH_REJECTED: i64 = 50;
 
 /// An event with everything that an erasure removes from it and that can contain text.
 #[derive(FromRow)]
@@ -44,6 +58,28 @@ pub(super) async fn contents(
         .await?)
 }
 
+/// A rejected request with everything that can contain its sender's text.
+#[derive(FromRow)]
+pub(super) struct Rejected {
+    pub id: i64,
+    pub target: Vec<u8>,
+    pub headers: Vec<u8>,
+    pub body: Vec<u8>,
+    pub reasons: Vec<String>,
+}
+
+/// The next rejected requests after an id, of these sources or of all.
+pub(super) async fn rejected(
+    db: &Connection,
+    after: i64,
+    sources: &[String],
+    from: Option<Timestamp>,
+    until: Option<Timestamp>,
+) -> Result<Vec<Rejected>, StoreError> {
+    let (from, until) = (from.map(|from| from.0), until.map(|until| until.0));
+    Ok(db.list(REJECTED, &[&after, &sources, &from, &until, &BATCH_REJECTED]).await?)
+}
+
 /// None if the event is missing or erased.
 pub(super) async fn find(db: &Connection, event: &EventKey) -> Result<Option<PlannedEvent>, StoreError> {
     let Some(day) = day_containing(db, &event.source, event.sequence).await? else { return Ok(None) };
@@ -61,11 +97,13 @@ pub(super) async fn returning_day(
 }
 
 /// Needs a transaction.
-pub(super) async fn erase(db: &Connection, events: &[EventKey]) -> Result<ErasureResult, StoreError> {
+pub(super) async fn erase(db: &Connection, erasure: &NewErasure) -> Result<ErasureResult, StoreError> {
     // Large bodies and many deliveries need more than the usual limit. A handler may take 30 seconds.
     db.batch_execute("set local statement_timeout = '25s'").await?;
     let _longer = db.allow_extra(std::time::Duration::from_secs(20));
     let (sources, sequences): (Vec<&str>, Vec<i64>) =
-        events.iter().map(|event| (event.source.as_str(), event.sequence)).unzip();
-    Ok(db.find(ERASE, &[&sources, &sequences]).await?.unwrap_or_default())
+        erasure.events.iter().map(|event| (event.source.as_str(), event.sequence)).unzip();
+    // The index comes first, because deliveries wait from the next statement on.
+    index::remove(db, &erasure.events).await?;
+    Ok(db.find(ERASE, &[&sources, &sequences, &erasure.rejected_requests]).await?.unwrap_or_default())
 }

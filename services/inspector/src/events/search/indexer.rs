@@ -101,7 +101,8 @@ async fn index_block(state: &State, db: &Connection, source: &str) -> Result<boo
         let locations = locations.clone();
         // Parsing large bodies takes a while, which must not hold up requests.
         let adding = tokio::task::spawn_blocking(move || {
-            rows.iter().for_each(|row| postings.add(row.sequence, &terms(row, &locations)));
+            let intact = rows.iter().filter(|row| !row.is_erased);
+            intact.for_each(|row| postings.add(row.sequence, &terms(row, &locations)));
             postings
         });
         // The task is cancelled only at shutdown.

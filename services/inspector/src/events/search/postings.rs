@@ -64,6 +64,13 @@ impl Postings {
     }
 }
 
+/// A stored piece or slice without the entries of these events of its block. None if it has no such entry.
+pub fn without_events(stored: &[u8], events: &EventSet) -> Option<Vec<u8>> {
+    let is_removed = |entry: &u64| events.has((entry % BLOCK as u64) as usize);
+    entries(stored).find(is_removed)?;
+    Some(encode(&entries(stored).filter(|entry| !is_removed(entry)).collect::<Vec<_>>()))
+}
+
 fn encode(entries: &[u64]) -> Vec<u8> {
     let mut bytes = Vec::with_capacity(2 * entries.len());
     let mut last = 0;
@@ -104,9 +111,18 @@ impl EventSet {
         let first = u64::from(term) << PLACE_BITS;
         let all = entries(stored).skip_while(|entry| *entry < first);
         for entry in all.take_while(|entry| *entry < first + BLOCK as u64) {
-            let place = (entry - first) as usize;
-            self.0[place / 64] |= 1 << (place % 64);
+            self.insert((entry - first) as i64);
         }
+    }
+
+    /// Adds an event by its sequence, or by its place in the block.
+    pub fn insert(&mut self, sequence: i64) {
+        let place = sequence.rem_euclid(BLOCK) as usize;
+        self.0[place / 64] |= 1 << (place % 64);
+    }
+
+    fn has(&self, place: usize) -> bool {
+        self.0[place / 64] >> (place % 64) & 1 == 1
     }
 
     pub fn join(&mut self, others: &Self) {
@@ -119,7 +135,7 @@ impl EventSet {
 
     /// The sequences of these events in the block that ends at `end`, newest first.
     pub fn sequences(self, end: i64) -> impl Iterator<Item = i64> {
-        let has = move |place: &i64| self.0[*place as usize / 64] >> (place % 64) & 1 == 1;
+        let has = move |place: &i64| self.has(*place as usize);
         (0..BLOCK).rev().filter(has).map(move |place| end - (BLOCK - 1) + place)
     }
 }

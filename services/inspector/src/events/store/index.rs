@@ -1,25 +1,35 @@
 //! Reads and fills the search index. `search/postings.rs` explains its rows.
 
 use crate::event_log::store::events::Range;
-use crate::events::search::postings::{BLOCK, PIECE, Postings, block_end};
+use crate::events::search::postings::{BLOCK, EventSet, PIECE, Postings, block_end, without_events};
 use bytes::Bytes;
+use hooks_api::erasure::EventKey;
 use hooks_core::db::{Connection, FromRow, StoreError};
 use hooks_core::event_days::{DaySpan, day_after};
+use std::collections::BTreeMap;
 
 /// The size of a block's pieces above which they are divided into slices, in bytes. Every search reads all pieces.
 const MAX_PIECE_BYTES: i64 = 256 * 1024;
+
+/// The key of the advisory lock that every writer of the index holds.
+const LOCK_KEY: i64 = 7_523_094_288_207_667_817;
 
 hooks_core::statements! {
     /// Both end with the transaction, because a pooler passes sessions on. The commit need not wait for the disk: a
     /// crash loses index and progress together, so the lost part is indexed again.
     TRY_LOCK =
-        "select pg_try_advisory_xact_lock(7523094288207667817) as locked,
+        "select pg_try_advisory_xact_lock($1) as locked,
              set_config('synchronous_commit', 'off', true)";
+    LOCK = "select pg_advisory_xact_lock($1)";
+    /// Sets `lock_timeout` to $1 for this transaction, and returns its earlier value.
+    SWAP_LOCK_TIMEOUT =
+        "with before as materialized (select current_setting('lock_timeout') as earlier)
+         select earlier, set_config('lock_timeout', $1, true) from before";
     BEHIND = include_str!("index_behind.sql");
     /// The events of source $1 after sequence $2 that were received in [$3, $4), oldest first, at most $5, with bodies
     /// up to $6 bytes.
     PAGE =
-        "select sequence, event_id, provider_id, event_type, target, headers,
+        "select sequence, event_id, provider_id, event_type, target, headers, erased_at is not null as is_erased,
              octet_length(body) <= $6::bigint as has_body,
              case when octet_length(body) > $6::bigint then ''::bytea else body end as body
          from hooks_relay.events
@@ -39,6 +49,16 @@ hooks_core::statements! {
         "insert into hooks_relay.search_terms (source, slice, last_sequence, terms, format)
          select $1, slice, $3, terms, 3 from unnest($2::smallint[], $4::bytea[]) as one (slice, terms)
          on conflict do nothing";
+    /// All pieces and slices of source $1 from sequence $2 to $3.
+    BLOCK_PARTS =
+        "select source, slice, last_sequence, terms from hooks_relay.search_terms
+         where source = $1 and slice = any(array(select generate_series(-1, 63)::smallint))
+             and last_sequence >= $2 and last_sequence <= $3";
+    /// Gives the rows of source $1 with the slices $2 and the last sequences $3 the terms $4.
+    REPLACE =
+        "update hooks_relay.search_terms t set terms = one.terms
+         from unnest($2::smallint[], $3::bigint[], $4::bytea[]) as one (slice, last_sequence, terms)
+         where t.source = $1 and t.slice = one.slice and t.last_sequence = one.last_sequence";
     /// For each source $1, the last indexed sequence in the block of sequence $2 or in an earlier one, or 0.
     INDEXED =
         "select coalesce((
@@ -64,7 +84,7 @@ hooks_core::statements! {
 /// Takes the indexer's lock for this transaction. False if another process has it.
 pub async fn try_lock(db: &Connection) -> Result<bool, StoreError> {
     let statement = db.statement(TRY_LOCK).await?;
-    Ok(db.query_one(&statement, &[]).await?.try_get("locked")?)
+    Ok(db.query_one(&statement, &[&LOCK_KEY]).await?.try_get("locked")?)
 }
 
 /// A source with events that are not indexed yet.
@@ -98,6 +118,7 @@ pub struct Raw {
     pub event_type: Option<String>,
     pub target: Vec<u8>,
     pub headers: Vec<u8>,
+    pub is_erased: bool,
     /// False if the body is too long to be indexed, and therefore empty.
     pub has_body: bool,
     #[from_row(from = "Vec<u8>")]
@@ -127,6 +148,42 @@ pub async fn add(db: &Connection, source: &str, last: i64, mut postings: Posting
         (vec![PIECE], vec![piece])
     };
     db.run(ADD, &[&source, &slices, &last, &terms]).await?;
+    Ok(())
+}
+
+/// Removes all entries of these events. Call this in the transaction that erases them.
+///
+/// It holds the indexer's lock until the commit. So the indexer has either written their entries before, or reads them
+/// when they are erased.
+pub async fn remove(db: &Connection, events: &[EventKey]) -> Result<(), StoreError> {
+    let mut blocks: BTreeMap<(&str, i64), EventSet> = BTreeMap::new();
+    for EventKey { source, sequence } in events {
+        blocks.entry((source, block_end(*sequence))).or_default().insert(*sequence);
+    }
+    lock(db).await?;
+    for ((source, end), events) in blocks {
+        let parts: Vec<Part> = db.list(BLOCK_PARTS, &[&source, &(end - (BLOCK - 1)), &end]).await?;
+        let (mut slices, mut last, mut terms) = (Vec::new(), Vec::new(), Vec::new());
+        for part in parts {
+            if let Some(rest) = without_events(&part.terms, &events) {
+                slices.push(part.slice);
+                last.push(part.last_sequence);
+                terms.push(rest);
+            }
+            // A block can have a million entries, which must not hold up other requests.
+            tokio::task::yield_now().await;
+        }
+        db.run(REPLACE, &[&source, &slices, &last, &terms]).await?;
+    }
+    Ok(())
+}
+
+/// Waits for the indexer's lock. A block of large events takes the indexer longer than the usual limit for locks.
+async fn lock(db: &Connection) -> Result<(), StoreError> {
+    let swap = db.statement(SWAP_LOCK_TIMEOUT).await?;
+    let usual: String = db.query_one(&swap, &[&"20s"]).await?.try_get("earlier")?;
+    db.run(LOCK, &[&LOCK_KEY]).await?;
+    db.query_one(&swap, &[&usual]).await?;
     Ok(())
 }
 

@@ -29,6 +29,7 @@ pub async fn show(context: RequestContext) -> Result<Json<RejectedRequestDetail>
         rejected,
         target: schemes.shown_target(source, &request.target),
         headers: schemes.shown_headers(source, &request.target, &request.headers),
+        scheme_headers: schemes.locations(source).scheme_headers,
         remote_addr: request.remote_addr,
         body_base64: STANDARD.encode(&request.body),
     }))

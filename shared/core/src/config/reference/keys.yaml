@@ -24,6 +24,7 @@ introduction: |
 
   - Only ingest and `hooksctl` need the variables in a source's secrets, `verifier` and `recover`, and in an outbox's
     `database`. Write a preset's name literally, because subscribe reads it, too.
+  - The file cannot use `HOOKS_TOKEN`.
   - Only `hooksctl push apply` needs the variables and files in `push.subscriptions`.
   - Numbers and booleans in `verifier`, `ack`, `reject` and `push.subscriptions` cannot come from variables.
 

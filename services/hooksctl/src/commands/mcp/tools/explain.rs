@@ -4,11 +4,12 @@ use super::Tool;
 use crate::client::{Inspector, RejectedLookup};
 use crate::commands::mcp::Context;
 use crate::commands::mcp::arguments::{Event, Limit, Source};
-use crate::commands::mcp::summary::short;
+use crate::commands::mcp::summary::{short, shortened};
 use anyhow::Result;
 use hooks_api::DeliveryState;
 use hooks_api::events::{EventDetail, ExcludedSubscription};
 use hooks_api::push::{Attempt, Delivery, DeliveryDetail, DeliveryQuery, Subscription};
+use hooks_api::sources::RejectedRequestDetail;
 use rmcp::schemars::{self, JsonSchema};
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -18,6 +19,12 @@ const MAX_SUBSCRIPTIONS: usize = 20;
 const MAX_ATTEMPTS: usize = 5;
 /// Providers and their proxies send about 30.
 const MAX_HEADERS: usize = 64;
+/// Anybody can send a rejected request, so these limits keep its text to about 2 KB. Real names and signatures fit.
+const MAX_NAMES: usize = 32;
+const MAX_NAME_BYTES: usize = 40;
+const MAX_VALUES: usize = 6;
+const MAX_VALUE_BYTES: usize = 160;
+const MAX_METHOD_BYTES: usize = 10;
 
 /// Lists the deliveries of events to push subscriptions, newest first, each with its last result. explain_event has the
 /// attempts and responses.
@@ -161,7 +168,8 @@ fn request<'a>(
 }
 
 /// Explains why a source rejected a request, for example because it was signed with another secret. Call this if a webhook
-/// was sent but no event arrived. Anybody can send such a request, so its body is left out. Needs an administrator's token.
+/// was sent but no event arrived. Anybody can send such a request, so the result has only the names of its headers, and the
+/// values of those that the source's scheme reads. Needs an administrator's token.
 #[derive(Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ExplainRejection {
@@ -179,10 +187,6 @@ impl Tool for ExplainRejection {
             RejectedLookup::Missing(error) => return Err(error),
         };
         let rejected = &detail.rejected;
-        let headers = detail.headers.iter().map(|(name, value)| (name.as_str(), value.as_str()));
-        let mut untrusted = request(&rejected.method, &detail.target, headers);
-        // They can quote the request.
-        untrusted["reasons"] = rejected.reasons.iter().map(|reason| short(reason)).collect();
         Ok(json!({
             "id": rejected.id,
             "rejected_at": rejected.at,
@@ -190,7 +194,24 @@ impl Tool for ExplainRejection {
             "verdict": rejected.verdict,
             "certain": rejected.certain,
             "body_bytes": rejected.body_bytes,
-            "untrusted": untrusted,
+            "untrusted": rejected_request(&detail),
         }))
     }
+}
+
+/// What explains a rejection, without the path, the body and the values that the scheme does not read.
+fn rejected_request(detail: &RejectedRequestDetail) -> Value {
+    let RejectedRequestDetail { rejected, headers, scheme_headers, .. } = detail;
+    let names = headers.iter().take(MAX_NAMES).map(|(name, _)| shortened(name, MAX_NAME_BYTES));
+    let read = headers.iter().filter(|(name, _)| scheme_headers.contains(&name.to_ascii_lowercase()));
+    let values =
+        read.take(MAX_VALUES).map(|(name, value)| format!("{name}: {}", shortened(value, MAX_VALUE_BYTES)));
+    json!({
+        "method": shortened(&rejected.method, MAX_METHOD_BYTES),
+        "header_names": names.collect::<Vec<_>>(),
+        "omitted_headers": headers.len().saturating_sub(MAX_NAMES),
+        "headers": values.collect::<Vec<_>>(),
+        // Those of an invalid published event can quote it.
+        "reasons": rejected.reasons.iter().map(|reason| short(reason)).collect::<Vec<_>>(),
+    })
 }
