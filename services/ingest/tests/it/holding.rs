@@ -1,6 +1,6 @@
 //! After its 503, a webhook stays in memory and is stored when the database returns.
 
-use crate::stage::{SECRET, SOURCES, Stage, TIMEOUT, bare, hub, launch, post, sequence};
+use crate::stage::{SECRET, SOURCES, Stage, TIMEOUT, bare, hub, launch, post};
 use futures_util::future::join_all;
 use hooks_testkit::db::TestDb;
 use hooks_testkit::http::{RawConnection, exchange};

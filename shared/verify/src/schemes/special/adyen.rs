@@ -90,8 +90,9 @@ impl Check for Adyen {
     }
 
     fn signs_any_of(&self, open: &OpenTexts, view: &View<'_>) -> bool {
-        let items = view.json().map(items).unwrap_or_default();
-        items.into_iter().any(|item| open.contains(|sink| sink(signed_text(item).as_bytes())))
+        let mut is_open = false;
+        for_each_item(view, |item| is_open |= open.contains(|sink| sink(signed_text(item).as_bytes())));
+        is_open
     }
 
     fn sign(&self, message: &Message<'_>, changes: &mut Signed) -> Result<(), SignError> {
