@@ -65,7 +65,8 @@ spec:
             preStop: {exec: {command: [sleep, "5"]}}
           resources:
             requests: {cpu: 200m, memory: 128Mi}
-            limits: {memory: 384Mi}
+            # ingest.byte_budget, 128 MiB for connections, and what verifying and storing take beside them.
+            limits: {memory: 640Mi}
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true

@@ -10,6 +10,7 @@ use super::direct::Direct;
 use super::{Job, LaneSettings, StoreOutcome};
 use crate::event::NewEvent;
 use crate::outage::Fate;
+use crate::sources::rows::record_credentials;
 use crate::store::{self, partitions};
 use hooks_core::backoff::Reconnect;
 use hooks_core::db::{
@@ -117,6 +118,9 @@ impl Committer {
             for job in jobs.extract_if(.., |job| job.is_held() && !job.is_still_genuine(sources)) {
                 job.count(outages, Fate::Withdrawn);
             }
+        }
+        for webhook in jobs.iter().filter_map(Job::webhook) {
+            record_credentials(&connection, &webhook.source).await?;
         }
         let mut rows = jobs.len();
         while !jobs.is_empty() {

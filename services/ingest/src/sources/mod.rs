@@ -13,6 +13,7 @@ use hooks_core::{Config, ExposeSecret as _, Secret};
 use hooks_verify::{Ack, Compiled, KeyStore, Settings, SettingsError, Verifier, max_age};
 use serde_json::Value;
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 use std::time::{Duration, Instant};
 use time::OffsetDateTime;
 
@@ -38,6 +39,8 @@ pub struct ReadySource {
     pub definition: Arc<Source>,
     captured: Option<CapturedSecret>,
     compiled_at: Instant,
+    /// Whether the table `sources` has the locations of its credentials. A managed source is saved with them.
+    are_credentials_recorded: AtomicBool,
 }
 
 impl ReadySource {
@@ -75,6 +78,7 @@ impl ReadySource {
             definition: source.clone(),
             captured: captured.cloned(),
             compiled_at: Instant::now(),
+            are_credentials_recorded: source.managed.is_some().into(),
         };
         Ok((ready, warnings))
     }

@@ -3,10 +3,11 @@
 use super::{CurrentSources, ReadySource, Served, Sources};
 use crate::store;
 use hooks_core::config::Retention;
-use hooks_core::db::{Pool, StoreError};
+use hooks_core::db::{Connection, Pool, StoreError};
 use hooks_verify::Locations;
 use serde_json::{Map, Value, json};
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use tokio::sync::Mutex;
 
 /// Writes the rows of `sources` and `source_heads`. Cheap to clone.
@@ -69,6 +70,21 @@ impl SourceRows {
         })?;
         Ok(sources)
     }
+}
+
+/// Makes sure that readers will mask the source's credentials. Lanes call this before they store its events, because
+/// [`SourceRows`] writes only after a source is in use.
+pub async fn record_credentials(connection: &Connection, source: &ReadySource) -> Result<(), StoreError> {
+    if !source.are_credentials_recorded.load(Ordering::Relaxed) {
+        let credentials = Locations::from_verifier(&source.definition.verifier).credentials;
+        if !credentials.is_empty() {
+            connection
+                .run(store::REMEMBER_CREDENTIALS, &[&&*source.name, &source.definition.paused, &credentials])
+                .await?;
+        }
+        source.are_credentials_recorded.store(true, Ordering::Relaxed);
+    }
+    Ok(())
 }
 
 /// The parameters of one write.

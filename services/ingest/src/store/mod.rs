@@ -64,6 +64,7 @@ hooks_core::statements! {
         "delete from hooks_relay.rejected_requests
          where at < clock_timestamp() - interval '1 day'";
     pub INSERT_HANDSHAKE = include_str!("insert_handshake.sql");
+    pub REMEMBER_CREDENTIALS = include_str!("remember_credentials.sql");
     pub EXPECT_HANDSHAKES = include_str!("expect_handshakes.sql");
     pub CAPTURE_SECRET = include_str!("capture_secret.sql");
     /// The sources to which the publish token with the hash $1 can publish.

@@ -65,3 +65,14 @@ async fn unusual_requests_do_not_affect_the_next_request_on_the_connection() {
         }
     }
 }
+
+/// Readers mask only the locations in the table `sources`, and its row may be written late.
+#[tokio::test]
+async fn location_of_a_credential_is_recorded_before_the_first_event() {
+    let stage = Stage::with("sources: {shop: {verifier: gitlab, secret: key-of-the-source}}").await;
+    stage.db.execute("update sources set credentials = '{}'", &[]).await;
+    let key = vec![("X-Gitlab-Token".to_owned(), "key-of-the-source".to_owned())];
+    assert_eq!(stage.post("shop", &key, b"{}").await.status, 200);
+    let row = stage.db.query_one("select credentials from sources where name = 'shop'", &[]).await;
+    assert_eq!(row.get::<_, Vec<String>>(0), ["header:X-Gitlab-Token"]);
+}
