@@ -8,7 +8,7 @@ use crate::options::{Options, Side};
 use crate::relay::{Relay, start_each, stop};
 use crate::report::{Report, Values, counted};
 use crate::tail_latency::percentiles;
-use hooks_core::service::raise_descriptors;
+use hooks_core::server::raise_descriptors;
 use std::net::SocketAddr;
 use std::slice;
 use std::time::{Duration, Instant};

@@ -39,10 +39,8 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 const ABOUT: &str = "This is the ingest service of hooks. Providers send webhooks to /ingest/<source>.\n";
 /// How long open requests and held webhooks may take after SIGTERM. The grace periods in `deploy/` are longer.
 const DRAIN_SECONDS: u64 = 20;
-/// The memory for connections without a verified request: about 5,000 idle ones, or 250 that upload large bodies.
+/// The least memory for connections without a verified request: about 5,000 idle ones, or 2,000 that upload.
 const STRANGER_BYTES: u64 = 128 << 20;
-/// How many large bodies are verified at once, at most. Each can take a few megabytes beside the budget.
-const MAX_PROCESSORS: usize = 4;
 
 /// The running service.
 #[derive(Debug)]
@@ -142,9 +140,7 @@ pub async fn build(
             Level::Debug
         },
         tokens: Tokens::new(connections.known_tokens, connections.unknown_tokens),
-        processors: Arc::new(Semaphore::new(
-            std::thread::available_parallelism().map_or(1, usize::from).min(MAX_PROCESSORS),
-        )),
+        processors: Arc::new(Semaphore::new(sources::MAX_PROCESSORS)),
     };
 
     tokio::spawn(ready::watch(pool.clone(), rows.clone(), skeleton.readiness.clone(), stopping));
@@ -181,9 +177,10 @@ fn follow(skeleton: &mut Skeleton, live: &LiveSources, sources: CurrentSources, 
 }
 
 fn serve(listener: std::net::TcpListener, skeleton: &Skeleton, ingest: Ingest) -> std::io::Result<Server> {
+    let stranger_bytes = STRANGER_BYTES.max(ingest.budget.limit() / 2);
     let data = web::Data::new(ingest);
     let options =
-        Options { drain_seconds: DRAIN_SECONDS, ..Options::public(&skeleton.metrics, STRANGER_BYTES) };
+        Options { drain_seconds: DRAIN_SECONDS, ..Options::public(&skeleton.metrics, stranger_bytes) };
     Server::start(listener, options, move || {
         App::new()
             .app_data(data.clone())

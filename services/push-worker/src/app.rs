@@ -131,7 +131,7 @@ pub async fn build(
     check_declared(&config)?;
     let worker_config = watch::Sender::new(Arc::new(WorkerConfig::new(&config, &*dependencies.wrap_sender)?));
     let schedule = watch::Sender::new(Arc::new(Schedule::new(&config)?));
-    service::raise_descriptors();
+    hooks_core::server::raise_descriptors();
     let sessions = config.push.max_connections - FIXED_SESSIONS;
     let pool = db::pool(&target, ConnectionOptions::service(APPLICATION), sessions, Duration::from_secs(3));
     let (mut skeleton, listener) =

@@ -20,8 +20,6 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::Semaphore;
 
-/// Queue of connections that wait to be accepted. After a deploy all clients reconnect at once.
-const BACKLOG: i32 = 4096;
 /// The memory for connections whose token is not checked yet: about 5,000 listeners that reconnect at once.
 const STRANGER_BYTES: u64 = 128 << 20;
 /// The connections outside of the pool: one for LISTEN, one for new events.
@@ -157,8 +155,6 @@ fn serve(
     service: Service,
     user_timeout: Duration,
 ) -> std::io::Result<Server> {
-    // A second listen() on the same socket only changes the length of its queue.
-    socket2::SockRef::from(&listener).listen(BACKLOG)?;
     let service = web::Data::new(service);
     let on_connect: OnConnect = Arc::new(move |stream, data| match StreamSocket::new(stream, user_timeout) {
         Ok(socket) => drop(data.insert(Arc::new(socket))),

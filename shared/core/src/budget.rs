@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, HashMap};
 use std::net::IpAddr;
 use std::sync::Arc;
 
-/// When memory runs short, a sender whose unverified bodies use more than 1/`SENDER_SHARE` of the limit is cut first.
+/// When memory runs short, a sender whose unverified bodies use more than 1/`SENDER_SHARE` of what is in use is cut first.
 const SENDER_SHARE: u64 = 4;
 
 /// The memory budget of a process. Cheap to clone.
@@ -156,7 +156,7 @@ impl Usage {
         if let Some(sender) = body.sender {
             let held = self.senders.entry(sender).or_default();
             *held += bytes;
-            if *held > self.limit / SENDER_SHARE {
+            if *held > self.used.min(self.limit) / SENDER_SHARE {
                 self.greedy = Some(sender);
             }
         }
@@ -172,7 +172,8 @@ impl Usage {
     }
 
     fn next_to_cut(&self) -> Option<u64> {
-        let is_greedy = |sender: &IpAddr| self.senders.get(sender) > Some(&(self.limit / SENDER_SHARE));
+        let is_greedy =
+            |sender: &IpAddr| self.senders.get(sender) > Some(&(self.used.min(self.limit) / SENDER_SHARE));
         let greedy = self.greedy.filter(is_greedy);
         let from_greedy = greedy.and_then(|_| self.arriving.iter().find(|(_, body)| body.sender == greedy));
         from_greedy.or_else(|| self.arriving.first_key_value()).map(|(id, _)| *id)
@@ -261,6 +262,15 @@ mod tests {
         assert_eq!(unknown.grow_to(50), Ok(()));
         assert_eq!((first.grow_to(0), second.grow_to(0)), (Err(Cut), Err(Cut)));
         assert_eq!((from_bob.grow_to(0), budget.used()), (Ok(()), 75));
+    }
+
+    #[test]
+    fn share_also_counts_below_the_limit() {
+        let budget = Budget::new(1000);
+        let bodies = [BOB, ADA, ADA, ADA, ADA].map(|sender| budget.register(sender).0);
+        assert!(bodies.iter().all(|body| body.grow_to(1).is_ok()));
+        budget.cut_one();
+        assert_eq!((bodies[0].grow_to(1), bodies[1].grow_to(1)), (Ok(()), Err(Cut)));
     }
 
     #[test]

@@ -11,7 +11,7 @@ const MAX_BYTES: u64 = 1 << 20;
 /// Reads a secret. A byte order mark and one line break at the end, which editors add, are not part of it.
 ///
 /// # Errors
-/// If the file cannot be read, is not UTF-8, or is larger than 1 MiB. The error contains nothing of the file.
+/// If the file cannot be read, is not UTF-8 text, or is larger than 1 MiB. The error contains nothing of the file.
 pub fn read(path: impl AsRef<Path>) -> io::Result<Secret> {
     read_from(std::fs::File::open(path)?)
 }
@@ -24,6 +24,13 @@ pub fn read_from(stream: impl Read) -> io::Result<Secret> {
     let mut text = Zeroizing::new(String::new());
     if stream.take(MAX_BYTES + 1).read_to_string(&mut text)? as u64 > MAX_BYTES {
         return Err(io::Error::new(io::ErrorKind::InvalidData, "it is larger than 1 MiB"));
+    }
+    // No secret has one, but `/proc/self/environ` does, with which a stranger's file would get HOOKS_TOKEN.
+    if text.contains('\0') {
+        return Err(io::Error::new(
+            io::ErrorKind::InvalidData,
+            "it contains a NUL byte, so it is not a text",
+        ));
     }
     Ok(Secret::from(trim(&text)))
 }
@@ -42,6 +49,11 @@ mod tests {
         for (text, secret) in [("a\n", "a"), ("\u{feff}a\r\n", "a"), (" a \n\n", " a \n"), ("a\r", "a\r")] {
             assert_eq!(trim(text), secret);
         }
+    }
+
+    #[test]
+    fn environment_of_the_process_is_no_secret_file() {
+        assert_eq!(read("/proc/self/environ").expect_err("no text").kind(), io::ErrorKind::InvalidData);
     }
 
     #[test]

@@ -13,7 +13,6 @@ use crate::config::{self, Config, Service};
 use clap::{Arg, ArgAction, CommandFactory as _, FromArgMatches as _, Parser};
 use futures_util::future::LocalBoxFuture;
 use healthcheck::Health;
-use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use std::path::PathBuf;
 use std::process::ExitCode;
 use tokio::signal::unix::{SignalKind, signal};
@@ -232,19 +231,4 @@ pub fn cancel_on_signals() -> std::io::Result<CancellationToken> {
 fn announce(running: &impl Running) {
     let Skeleton { address, admin_address, .. } = running.skeleton();
     log::info!(address:%, admin:% = admin_address; "listening");
-}
-
-/// Raises the soft limit of open file descriptors to the hard limit and returns it. With the usual soft limit of 1024,
-/// a single client with as many idle connections could block all others.
-pub fn raise_descriptors() -> u64 {
-    /// macOS starts with a soft limit of 256 and no hard limit, but may reject anything above this, its `OPEN_MAX`.
-    const MACOS_OPEN_MAX: u64 = 10_240;
-    // None means unlimited.
-    let Rlimit { current, maximum } = getrlimit(Resource::Nofile);
-    let set = |current| setrlimit(Resource::Nofile, Rlimit { current, maximum });
-    if set(maximum).is_err() && current.is_some_and(|current| current < MACOS_OPEN_MAX) {
-        // If this fails too, the limit stays as it is.
-        let _ = set(Some(MACOS_OPEN_MAX));
-    }
-    getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX)
 }

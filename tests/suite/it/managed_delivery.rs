@@ -157,6 +157,22 @@ async fn revoking_a_secret_can_cancel_the_undelivered_events() {
 }
 
 #[tokio::test]
+async fn revoking_a_secret_also_cancels_failed_deliveries() {
+    let relay = paused_shop().await;
+    relay.receiver.respond("/shop", Script::status(500));
+    relay.ctl(&["push", "update", "shop", "--retry", "[]"]).await;
+    assert_eq!(pay(&relay, SECRET, "forged", "invoice.paid").await, 200);
+    relay.ctl(&["push", "resume", "shop"]).await;
+    relay.wait_for("select state from deliveries where source <> 'hooks.system'", "failed").await;
+    let (_, messages) = revoke(&relay, &["--cancel-undelivered"]).await;
+    assert!(
+        messages.contains("1 undelivered event") && messages.contains("Cancelled 1 delivery"),
+        "{messages}"
+    );
+    relay.wait_for("select state from deliveries where source <> 'hooks.system'", "cancelled").await;
+}
+
+#[tokio::test]
 async fn managed_source_pauses_and_finishes_its_deliveries_after_it_is_deleted() {
     let relay = Relay::start(IN_FILE).await;
     let verifier = json!({"type": "token", "from": "header:X-Gate"});

@@ -37,6 +37,7 @@ async fn every_head_has_a_time_limit() {
         let mut first = RawConnection::connect(service.address().await).await;
         let (mut second, mut pipelined) = (used_connection(service).await, used_connection(service).await);
         let mut idle = used_connection(service).await;
+        idle.send(b"\r\n").await.expect("send");
         first.send(BEGUN).await.expect("send");
         second.send(BEGUN).await.expect("send");
         pipelined.send(&[WHOLE, BEGUN].concat()).await.expect("send");
@@ -47,7 +48,7 @@ async fn every_head_has_a_time_limit() {
             assert_eq!((response.status, response.text()), (408, "the request head took too long\n".into()));
             assert!(stalled.closed_within(TIMEOUT).await);
         }
-        // The limit starts with the first byte.
+        // The limit starts with the first byte, which an empty line is not.
         idle.send(WHOLE).await.expect("send");
         assert_eq!(idle.recv().await.expect("a response").status, 404);
         assert_eq!(metric(service, "hooks_http_slow_heads_total").await, 3);
@@ -76,7 +77,7 @@ async fn stalled_heads_displace_each_other_but_no_listener_or_new_request() {
         .await;
         assert!(metric(service, "hooks_http_connections_dropped_total").await > 0);
         assert!(strangers[0].closed_within(TIMEOUT).await || strangers[0].recv().await.is_ok());
-        relay.store("/ingest/shop", &[("X-API-Key", KEY)], b"{}").await;
+        relay.store("shop", &[("X-API-Key", KEY)], b"{}").await;
         assert_eq!(relay.get(ADMIN, "/api/sources").await.status, 200);
         listener.next_message(TIMEOUT).await;
         let grown = (service.peak_kib() - before) >> 10;

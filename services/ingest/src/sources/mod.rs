@@ -16,6 +16,10 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use std::time::{Duration, Instant};
 use time::OffsetDateTime;
+use tokio::sync::Semaphore;
+
+/// How many large bodies are verified at once. Each can take a few megabytes beside the budget.
+pub const MAX_PROCESSORS: usize = 4;
 
 /// A source that is ready to receive requests.
 #[derive(Debug)]
@@ -35,6 +39,8 @@ pub struct ReadySource {
     pub dedupe_window: DedupeWindow,
     /// How old a signed time may be. Streams skip older events.
     pub max_age: Option<Duration>,
+    /// Limits how many of its large bodies are verified at once, so that an attack on it leaves room for other sources.
+    pub processors: Arc<Semaphore>,
     /// What the source was compiled from.
     pub definition: Arc<Source>,
     captured: Option<CapturedSecret>,
@@ -75,6 +81,7 @@ impl ReadySource {
             envelope: source.envelope,
             recover: source.recover.clone(),
             dedupe_window: source.dedupe_window,
+            processors: Arc::new(Semaphore::new(MAX_PROCESSORS / 2)),
             definition: source.clone(),
             captured: captured.cloned(),
             compiled_at: Instant::now(),

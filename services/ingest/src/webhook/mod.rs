@@ -75,7 +75,10 @@ impl Ingest {
             self.side_tasks.fetch_key(source, &incoming.request(), self.clock.now()).await;
             let processor = match incoming.body.len() {
                 ..=MAX_INLINE_VERIFY_BYTES => None,
-                _ => self.processors.clone().acquire_owned().await.ok(),
+                _ => {
+                    let of_source = source.processors.clone().acquire_owned().await.ok();
+                    of_source.zip(self.processors.clone().acquire_owned().await.ok())
+                }
             };
             Ok((incoming, processor))
         };

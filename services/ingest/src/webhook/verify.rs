@@ -85,7 +85,7 @@ impl Ingest {
         source: &Arc<ReadySource>,
         incoming: Incoming,
         memory: Reservation,
-        processor: Option<OwnedSemaphorePermit>,
+        processor: Option<(OwnedSemaphorePermit, OwnedSemaphorePermit)>,
     ) -> Result<(Checked, Reservation), IngestError> {
         let now = self.clock.now();
         let Some(processor) = processor else { return Ok((check(source, incoming, now), memory)) };

@@ -111,7 +111,17 @@ async fn explaining_a_hostile_request_takes_little_memory() {
     let before = stage.service.rss_kib();
     let wrong = hub("d", b"another body");
     for (at, shape) in shapes.iter().enumerate() {
-        assert_eq!(stage.post(&format!("s{at}"), &wrong, &body(shape, 998_241)).await.status, 401);
+        assert_eq!(
+            stage
+                .post(
+                    &format!("s{at}"),
+                    &wrong,
+                    &body(shape, if at == 0 { 998_241 } else { scaled(998_241) })
+                )
+                .await
+                .status,
+            401
+        );
     }
     // The doctor tries URLs from the headers, with and without each part of their path.
     let urls = ["X-Original-URL", "X-Forwarded-Uri", "X-Forwarded-Prefix"]
@@ -146,4 +156,19 @@ async fn unsigned_uploads_take_no_more_memory_than_the_budget() {
     assert_eq!(stage.post("hub", &hub("d", b"1"), b"1").await.status, 200);
     // A connection that uploads has half a megabyte of buffers.
     assert_grew_less(&stage, before, budget + 40 * MIB, "uploads");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn many_genuine_uploads_do_not_displace_each_other() {
+    let stage = Stage::start().await;
+    let body = vec![b'x'; 140_000];
+    let mut uploads = Vec::new();
+    for number in 0..400 {
+        let upload = post("hub", &hub(&format!("d-{number}"), &body), &body);
+        let mut connection = RawConnection::connect(stage.address).await;
+        connection.send(&upload[..upload.len() - 1]).await.expect("send");
+        uploads.push(connection);
+    }
+    stage.wait_for_body_bytes(400 * (body.len() - 1)).await;
+    stage.wait_for_metric("hooks_http_connections_dropped_total", 0.0).await;
 }

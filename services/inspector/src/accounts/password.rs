@@ -87,9 +87,15 @@ impl Hasher {
             Requester::Stranger => &self.strangers,
             Requester::Known => &self.known,
         };
-        let turn = timeout(MAX_WAIT, queue.acquire()).await.map_err(|_| Error::Unavailable)?;
-        let _permit = turn.map_err(|_| Error::Internal)?;
-        tokio::task::spawn_blocking(work).await.map_err(|_| Error::Internal)
+        let turn = timeout(MAX_WAIT, queue.clone().acquire_owned()).await.map_err(|_| Error::Unavailable)?;
+        let permit = turn.map_err(|_| Error::Internal)?;
+        // The thread owns the turn, because it goes on if the client hangs up.
+        tokio::task::spawn_blocking(move || {
+            let _turn = permit;
+            work()
+        })
+        .await
+        .map_err(|_| Error::Internal)
     }
 }
 
@@ -129,6 +135,16 @@ mod tests {
         );
         assert!(!hasher.verify(Requester::Stranger, "nobody has this", None).await.expect("checked"));
         assert!(!hasher.verify(Requester::Stranger, NONE, Some(NONE)).await.expect("checked"));
+    }
+
+    #[tokio::test]
+    async fn hash_keeps_its_turn_after_its_request_is_dropped() {
+        let hasher = Hasher::default();
+        let (finish, finished) = std::sync::mpsc::channel::<()>();
+        let hashing = hasher.off_thread(Requester::Stranger, move || finished.recv());
+        assert!(futures_util::FutureExt::now_or_never(hashing).is_none());
+        assert_eq!(hasher.strangers.available_permits(), 0);
+        drop(finish);
     }
 
     #[tokio::test]

@@ -226,6 +226,27 @@ pub async fn cancel_where(
     actor: &Actor,
     subscription: &SubscriptionId,
     source: Option<&str>,
+    period: Period,
+) -> Result<i64, OperatorError> {
+    cancel_in_batches(db, actor, CANCEL_WHERE, subscription, source, period).await
+}
+
+/// As [`cancel_where`], for the failed deliveries.
+pub async fn cancel_failed(
+    db: &Connection,
+    actor: &Actor,
+    subscription: &SubscriptionId,
+    period: Period,
+) -> Result<i64, OperatorError> {
+    cancel_in_batches(db, actor, CANCEL_FAILED, subscription, None, period).await
+}
+
+async fn cancel_in_batches(
+    db: &Connection,
+    actor: &Actor,
+    statement: &'static str,
+    subscription: &SubscriptionId,
+    source: Option<&str>,
     (from, until): Period,
 ) -> Result<i64, OperatorError> {
     let mut cancelled = 0;
@@ -233,7 +254,7 @@ pub async fn cancel_where(
         let count = transaction(db, async {
             lock(db, subscription).await?;
             let count =
-                db.rows(CANCEL_WHERE, &[&subscription, &from, &until, &source, &BATCH]).await?.len() as i64;
+                db.rows(statement, &[&subscription, &from, &until, &source, &BATCH]).await?.len() as i64;
             if count < BATCH {
                 db.run(END_FAILING, &[&subscription]).await?;
             }

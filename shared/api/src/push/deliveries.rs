@@ -269,6 +269,9 @@ pub struct BulkCancel {
     /// Only events received before this time (RFC 3339).
     #[serde(skip_serializing_if = "Option::is_none")]
     pub until: Option<Timestamp>,
+    /// Also cancel the failed deliveries, so that nobody retries them.
+    #[serde(default)]
+    pub include_failed: bool,
     /// Count the deliveries and change nothing.
     #[serde(default)]
     pub dry_run: bool,

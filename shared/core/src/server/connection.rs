@@ -5,6 +5,7 @@ use super::tap::HeadTap;
 use crate::budget::{Budget, Reservation};
 use bytes::{Buf as _, Bytes};
 use futures_util::future::Abortable;
+use socket2::SockRef;
 use std::cell::RefCell;
 use std::future::{Pending, pending, poll_fn};
 use std::io;
@@ -24,10 +25,21 @@ const IDLE_TIMEOUT: Duration = Duration::from_secs(75);
 const HEAD_TIMEOUT: Duration = Duration::from_secs(15);
 /// The memory of a connection that has sent nothing: actix's two buffers of 8 KiB, and the task.
 const BASE_BYTES: usize = 24 << 10;
-/// actix reads at most this far ahead, and keeps a buffer of this size for the next request or response.
-const BUFFER_BYTES: usize = 128 << 10;
-/// A byte of a request is in actix's buffer, which grows by doubling, in the tap, and in the handler's copy of the head.
-const COPIES: usize = 4;
+/// A byte of a head is in actix's buffer, which grows by doubling, in the tap, and in the handler's copy.
+const HEAD_COPIES: usize = 4;
+/// How much of a body actix gets before its handler asks for more. It would read 128 KiB ahead, into a buffer twice as large.
+const BODY_STEP_BYTES: usize = 16 << 10;
+/// actix queues each chunk of a step, and the shortest chunk has six bytes.
+const BYTES_PER_CHUNK: usize = 64;
+const MAX_CHUNKS_PER_STEP: usize = 2 * BODY_STEP_BYTES / 6;
+/// The most that the kernel queues for a stranger who does not read: [`UNSENT_BYTES`] and one segment.
+const SEND_QUEUE_BYTES: usize = 80 << 10;
+#[cfg(target_os = "linux")]
+const UNSENT_BYTES: u32 = 16 << 10;
+/// What the kernel queues of requests that wait for their turn. The default of Linux.
+const RECEIVE_QUEUE_BYTES: usize = 128 << 10;
+/// actix keeps a buffer of up to this size for the next response.
+const KEPT_WRITE_BYTES: usize = 128 << 10;
 
 const TOO_SLOW: &[u8] = b"HTTP/1.1 408 Request Timeout\r\nconnection: close\r\ncontent-length: 31\r\n\r\n\
     the request head took too long\n";
@@ -72,9 +84,13 @@ struct State {
     phase: Phase,
     /// The bytes of the current request so far.
     request_bytes: usize,
-    /// The most that a request, and a response, have put into actix's buffers.
+    /// How many more of them actix may get now, if they belong to the body.
+    credit: usize,
+    /// The most memory that a request, and a response, have needed. actix keeps its buffers.
     most_read: usize,
     most_written: usize,
+    /// All that was written while the client was a stranger.
+    written: usize,
     budget: Budget,
     /// None while the request is trusted.
     place: Option<(Reservation, Abortable<Pending<()>>)>,
@@ -89,6 +105,8 @@ impl Connection {
             ahead: Bytes::new(),
             phase: Phase::Idle(Instant::now()),
             request_bytes: 0,
+            credit: BODY_STEP_BYTES,
+            written: 0,
             most_read: 0,
             most_written: 0,
             budget,
@@ -102,8 +120,16 @@ impl Connection {
         work(&self.0.borrow().socket);
     }
 
-    pub(super) fn begin_handling(&self) {
-        self.0.borrow_mut().phase = Phase::Handling;
+    /// Returns whether a part of the body has not arrived yet.
+    pub(super) fn begin_handling(&self) -> bool {
+        let mut state = self.0.borrow_mut();
+        state.phase = Phase::Handling;
+        state.tap.is_in_body()
+    }
+
+    /// The handler has read all of the body that actix has.
+    pub(super) fn want_body(&self, cx: &Context<'_>) {
+        self.0.borrow_mut().renew_credit(cx);
     }
 
     /// The response lasts until the result is dropped.
@@ -161,6 +187,9 @@ impl Connection {
         if matches!(state.phase, Phase::Head(_) | Phase::Handling) {
             // The connection is closed whether or not the client reads this.
             let _ = state.socket.try_write(response);
+        } else if matches!(state.phase, Phase::Responding | Phase::Flushing) {
+            // The kernel would keep what the client does not read.
+            let _ = SockRef::from(&state.socket).set_linger(Some(Duration::ZERO));
         }
     }
 }
@@ -186,21 +215,33 @@ impl State {
 
     fn charge(&self) {
         if let Some((memory, _)) = &self.place {
+            let sending = self.most_written + self.written.min(SEND_QUEUE_BYTES);
+            let waiting = if self.ahead.is_empty() { 0 } else { self.ahead.len() + RECEIVE_QUEUE_BYTES };
             // `watch` notices if this cuts the connection itself.
-            let _ = memory.grow_to((BASE_BYTES + COPIES * self.most_read + self.most_written) as u64);
+            let _ = memory.grow_to((BASE_BYTES + self.most_read + sending + waiting) as u64);
         }
     }
 
-    /// Records that `count` more bytes have arrived.
+    /// Records that actix has got `count` more bytes.
     fn received(&mut self, count: usize) {
-        self.request_bytes = self.request_bytes.saturating_add(count).min(BUFFER_BYTES);
-        let is_larger = self.request_bytes > self.most_read;
-        self.most_read = self.most_read.max(self.request_bytes);
-        if let Phase::Idle(_) = self.phase {
+        self.request_bytes = self.request_bytes.saturating_add(count);
+        self.credit = self.credit.saturating_sub(count);
+        let body = (self.request_bytes - self.tap.head_bytes).min(BODY_STEP_BYTES);
+        let chunks = self.tap.chunks.min(MAX_CHUNKS_PER_STEP);
+        let needed = HEAD_COPIES * self.tap.head_bytes + 2 * body + BYTES_PER_CHUNK * chunks;
+        let has_grown = needed > self.most_read || !self.ahead.is_empty();
+        self.most_read = self.most_read.max(needed);
+        if count > 0 && matches!(self.phase, Phase::Idle(_)) {
             self.phase = Phase::Head(Instant::now());
             self.become_newest();
-        } else if is_larger {
+        } else if has_grown {
             self.charge();
+        }
+    }
+
+    fn renew_credit(&mut self, cx: &Context<'_>) {
+        if std::mem::replace(&mut self.credit, BODY_STEP_BYTES) == 0 && self.tap.is_in_body() {
+            cx.waker().wake_by_ref();
         }
     }
 
@@ -208,7 +249,7 @@ impl State {
     fn try_next_request(&mut self, cx: &Context<'_>) {
         if matches!(self.phase, Phase::Discarding(_)) && self.tap.is_complete() {
             self.tap = HeadTap::default();
-            self.request_bytes = 0;
+            (self.request_bytes, self.credit) = (0, BODY_STEP_BYTES);
             self.phase = Phase::Idle(Instant::now());
             if !self.ahead.is_empty() {
                 cx.waker().wake_by_ref();
@@ -217,34 +258,50 @@ impl State {
     }
 }
 
+/// Some clients send an empty line after a body. It begins no request (RFC 9112, section 2.2).
+fn without_empty_lines(bytes: &[u8]) -> &[u8] {
+    &bytes[bytes.iter().take_while(|byte| matches!(byte, b'\r' | b'\n')).count()..]
+}
+
 impl AsyncRead for Connection {
     fn poll_read(self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
         let state = &mut *self.0.borrow_mut();
         loop {
+            if state.credit == 0 && state.tap.is_in_body() {
+                // After the response, nobody asks for the rest of the body, and actix discards it.
+                if !matches!(state.phase, Phase::Head(_) | Phase::Handling) {
+                    state.renew_credit(cx);
+                }
+                return Poll::Pending;
+            }
             let before = buf.filled().len();
-            let (count, used);
+            let used;
             if state.ahead.is_empty() {
                 ready!(Pin::new(&mut state.socket).poll_read(cx, buf))?;
                 let arrived = &buf.filled()[before..];
                 if arrived.is_empty() {
                     return Poll::Ready(Ok(()));
                 }
-                (count, used) = (arrived.len(), state.tap.feed(arrived));
-                state.ahead = Bytes::copy_from_slice(&arrived[used..]);
+                let is_filler =
+                    matches!(state.phase, Phase::Idle(_)) && without_empty_lines(arrived).is_empty();
+                used = if is_filler { 0 } else { state.tap.feed(arrived) };
+                state.ahead = Bytes::copy_from_slice(without_empty_lines(&arrived[used..]));
                 buf.set_filled(before + used);
             } else if state.tap.is_complete() {
                 // `try_next_request` wakes the task.
                 return Poll::Pending;
             } else {
                 used = state.tap.feed(&state.ahead[..state.ahead.len().min(buf.remaining())]);
-                count = used;
                 buf.put_slice(&state.ahead[..used]);
                 state.ahead.advance(used);
+                if state.tap.is_complete() {
+                    state.ahead = state.ahead.slice_ref(without_empty_lines(&state.ahead));
+                }
             }
             if state.tap.is_lost() {
                 state.ahead = Bytes::new();
             }
-            state.received(count);
+            state.received(used);
             state.try_next_request(cx);
             if used > 0 {
                 return Poll::Ready(Ok(()));
@@ -256,10 +313,16 @@ impl AsyncRead for Connection {
 impl AsyncWrite for Connection {
     fn poll_write(self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &[u8]) -> Poll<io::Result<usize>> {
         let mut state = self.0.borrow_mut();
-        // A trusted response can be much larger, but actix frees its buffer afterwards.
-        let kept = if state.place.is_some() { buf.len() } else { buf.len().min(BUFFER_BYTES) };
-        if kept > state.most_written {
-            state.most_written = kept;
+        if state.place.is_none() {
+            state.most_written = state.most_written.max(buf.len().min(KEPT_WRITE_BYTES));
+        } else {
+            #[cfg(target_os = "linux")]
+            if state.written == 0 {
+                // Linux would queue several megabytes.
+                let _ = SockRef::from(&state.socket).set_tcp_notsent_lowat(UNSENT_BYTES);
+            }
+            state.written = state.written.saturating_add(buf.len());
+            state.most_written = state.most_written.max(buf.len());
             state.charge();
         }
         Pin::new(&mut state.socket).poll_write(cx, buf)
@@ -271,6 +334,7 @@ impl AsyncWrite for Connection {
         if state.phase == Phase::Flushing {
             state.phase = Phase::Discarding(Instant::now());
             state.become_newest();
+            state.renew_credit(cx);
             state.try_next_request(cx);
         }
         Pin::new(&mut state.socket).poll_flush(cx)

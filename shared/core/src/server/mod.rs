@@ -10,16 +10,21 @@ mod tap;
 pub use tap::MAX_HEADERS;
 
 use crate::budget::Budget;
-use crate::service::raise_descriptors;
 use actix_http::{ConnectionType, HttpService, KeepAlive};
 use actix_service::{ServiceFactory, ServiceFactoryExt as _, apply_fn_factory, map_config};
 use actix_web::body::{BodySize, BoxBody, MessageBody};
-use actix_web::dev::{AppConfig, Extensions, ServerHandle, Service as _, ServiceRequest, ServiceResponse};
-use actix_web::{App, HttpRequest};
+use actix_web::dev::{
+    AppConfig, Extensions, Payload, ServerHandle, Service as _, ServiceRequest, ServiceResponse,
+};
+use actix_web::{App, HttpMessage as _, HttpRequest};
 use bytes::Bytes;
 use connection::{Connection, Responding};
+use futures_util::{StreamExt as _, stream};
+use parking_lot::Mutex;
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::gauge::Gauge;
+use prometheus_client::registry::Registry;
+use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use std::net::TcpListener;
 use std::pin::Pin;
 use std::sync::Arc;
@@ -28,6 +33,8 @@ use std::time::Duration;
 use tokio::net::TcpStream;
 use tokio_util::sync::CancellationToken;
 
+/// The queue of connections that wait to be accepted. After a deploy all clients reconnect at once.
+const BACKLOG: i32 = 4096;
 /// Descriptors for everything but the connections of one port: the database, files, other ports.
 const RESERVED_DESCRIPTORS: u64 = 100;
 /// Subscribe keeps a duplicate of each socket.
@@ -56,7 +63,7 @@ pub type OnConnect = Arc<dyn Fn(&TcpStream, &mut Extensions) + Send + Sync>;
 pub struct Options {
     /// The number of threads.
     pub workers: usize,
-    /// The memory for all connections that have no trusted request, in bytes. Each takes 24 to about 660 KiB.
+    /// The memory for all connections that have no trusted request, in bytes. An idle one takes 24 KiB, and an upload about 60.
     pub stranger_bytes: u64,
     /// The most connections, if the limit of file descriptors allows that many.
     pub max_connections: usize,
@@ -84,7 +91,7 @@ impl Options {
     }
 
     /// For a service's public port. Registers the port's metrics.
-    pub fn public(metrics: &crate::admin::Metrics, stranger_bytes: u64) -> Self {
+    pub fn public(metrics: &Arc<Mutex<Registry>>, stranger_bytes: u64) -> Self {
         Self {
             workers: std::thread::available_parallelism().map_or(2, usize::from),
             stranger_bytes,
@@ -120,6 +127,8 @@ impl Server {
             > + 'static,
         B: MessageBody + 'static,
     {
+        // A second listen() on the same socket only changes the length of its queue.
+        socket2::SockRef::from(&listener).listen(BACKLOG)?;
         let fit = raise_descriptors().saturating_sub(RESERVED_DESCRIPTORS) / DESCRIPTORS_PER_CONNECTION;
         let most = usize::try_from(fit).unwrap_or(usize::MAX).min(options.max_connections).max(64);
         let stopping = CancellationToken::new();
@@ -137,8 +146,8 @@ impl Server {
             .shutdown_timeout(options.drain_seconds)
             .listen("http", listener, move || {
                 let (stopping, on_connect) = (port.stopping.clone(), port.options.on_connect.clone());
-                let app = app().wrap_fn(move |request, service| {
-                    let exchange = Exchange::begin(&request, stopping.clone());
+                let app = app().wrap_fn(move |mut request, service| {
+                    let exchange = Exchange::begin(&mut request, stopping.clone());
                     let responding = service.call(request);
                     async move { exchange.end(responding.await) }
                 });
@@ -216,9 +225,19 @@ struct Exchange {
 }
 
 impl Exchange {
-    fn begin(request: &ServiceRequest, stopping: CancellationToken) -> Self {
+    fn begin(request: &mut ServiceRequest, stopping: CancellationToken) -> Self {
         let connection = request.conn_data::<Connection>().cloned();
-        connection.iter().for_each(Connection::begin_handling);
+        if let Some(connection) = connection.clone().filter(Connection::begin_handling) {
+            let mut body = request.take_payload();
+            let asking = stream::poll_fn(move |cx| {
+                let next = body.poll_next_unpin(cx);
+                if next.is_pending() {
+                    connection.want_body(cx);
+                }
+                next
+            });
+            request.set_payload(Payload::Stream { payload: Box::pin(asking) });
+        }
         Self { connection, is_upgrade: request.head().upgrade(), stopping }
     }
 
@@ -264,4 +283,19 @@ pub fn trust(request: &HttpRequest) {
 /// Takes the head of the request exactly as it was sent. actix lower-cases header names and loses their order.
 pub fn take_head(request: &HttpRequest) -> Option<Vec<u8>> {
     request.conn_data::<Connection>()?.take_head()
+}
+
+/// Raises the soft limit of open file descriptors to the hard limit and returns it. With the usual soft limit of 1024,
+/// a single client with as many idle connections could block all others.
+pub fn raise_descriptors() -> u64 {
+    /// macOS starts with a soft limit of 256 and no hard limit, but may reject anything above this, its `OPEN_MAX`.
+    const MACOS_OPEN_MAX: u64 = 10_240;
+    // None means unlimited.
+    let Rlimit { current, maximum } = getrlimit(Resource::Nofile);
+    let set = |current| setrlimit(Resource::Nofile, Rlimit { current, maximum });
+    if set(maximum).is_err() && current.is_some_and(|current| current < MACOS_OPEN_MAX) {
+        // If this fails too, the limit stays as it is.
+        let _ = set(Some(MACOS_OPEN_MAX));
+    }
+    getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX)
 }

@@ -40,11 +40,15 @@ enum Chunk {
 pub(super) struct HeadTap {
     state: State,
     head: Option<Vec<u8>>,
+    /// The bytes of the head so far.
+    pub(super) head_bytes: usize,
+    /// The chunks of the body so far.
+    pub(super) chunks: usize,
 }
 
 impl Default for HeadTap {
     fn default() -> Self {
-        Self { state: State::Head(Vec::new()), head: None }
+        Self { state: State::Head(Vec::new()), head: None, head_bytes: 0, chunks: 0 }
     }
 }
 
@@ -54,7 +58,11 @@ impl HeadTap {
         let mut rest = bytes;
         while !rest.is_empty() {
             let used = match &mut self.state {
-                State::Head(_) => self.head(rest),
+                State::Head(_) => {
+                    let used = self.head(rest);
+                    self.head_bytes += used;
+                    used
+                }
                 State::Body(left) => {
                     let used = (*left).min(rest.len() as u64) as usize;
                     *left -= used as u64;
@@ -78,6 +86,10 @@ impl HeadTap {
 
     pub(super) fn is_complete(&self) -> bool {
         matches!(self.state, State::Complete)
+    }
+
+    pub(super) fn is_in_body(&self) -> bool {
+        matches!(self.state, State::Body(_) | State::Chunked(_))
     }
 
     pub(super) fn is_lost(&self) -> bool {
@@ -117,6 +129,7 @@ impl HeadTap {
             *left -= used as u64;
             if *left == 0 {
                 *chunk = Chunk::DataEnd;
+                self.chunks += 1;
             }
             return used;
         }

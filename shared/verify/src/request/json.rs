@@ -11,8 +11,6 @@ use std::fmt;
 
 /// The parser keeps a byte for each open list or object.
 const MAX_DEPTH: usize = MAX_DECODED_BYTES;
-/// `\uXXXX` is the longest way to write one byte.
-const MAX_ESCAPE_BYTES: usize = 6;
 
 /// The text of one valid JSON value. Each lookup reads that text again.
 #[derive(Debug, Clone, Copy)]
@@ -37,8 +35,7 @@ impl<'t> Json<'t> {
         let (mut found, wanted, mut at) = (None, name.parse::<usize>().ok(), 0);
         self.for_each(|key, value| {
             let is_wanted = match key {
-                Some(key) if key.0.len() > name.len() * MAX_ESCAPE_BYTES + 2 => false,
-                Some(key) => key.text().is_some_and(|key| key == name),
+                Some(key) => key.characters().is_some_and(|key| key.eq(name.chars())),
                 None => wanted == Some(at),
             };
             found = if is_wanted { Some(value) } else { found };
@@ -59,15 +56,15 @@ impl<'t> Json<'t> {
         }
     }
 
-    /// The text, if this is a string. A lone surrogate becomes U+FFFD: senders produce one when they cut a text in the
-    /// middle of a character, and JavaScript and Python accept it.
+    /// The text, if this is a string.
     pub(crate) fn text(self) -> Option<Cow<'t, str>> {
-        let inner = self.0.strip_prefix('"')?.strip_suffix('"')?;
-        if !inner.contains('\\') {
-            return Some(Cow::Borrowed(inner));
-        }
-        let repaired = || serde_json::from_slice(&replace_lone_surrogates(self.0.as_bytes())?).ok();
-        serde_json::from_str(self.0).ok().or_else(repaired).map(Cow::Owned)
+        let characters = self.characters()?;
+        let written = characters.0.as_str();
+        Some(if written.contains('\\') { Cow::Owned(characters.collect()) } else { Cow::Borrowed(written) })
+    }
+
+    fn characters(self) -> Option<Characters<'t>> {
+        Some(Characters(self.0.strip_prefix('"')?.strip_suffix('"')?.chars()))
     }
 
     /// A text, or a number exactly as it is written, because that is what was signed. `None` for any other type.
@@ -92,6 +89,43 @@ impl<'t> Json<'t> {
             let _ = serde_json::Deserializer::from_str(self.0).deserialize_any(Children(visit));
         }
     }
+}
+
+/// The characters of a valid JSON string. A lone surrogate becomes U+FFFD: senders produce one when they cut a text in the
+/// middle of a character, and JavaScript and Python accept it.
+struct Characters<'t>(std::str::Chars<'t>);
+
+impl Iterator for Characters<'_> {
+    type Item = char;
+
+    fn next(&mut self) -> Option<char> {
+        let rest = self.0.as_str();
+        let Some(first) = unit(rest) else {
+            return Some(match self.0.next()? {
+                '\\' => match self.0.next()? {
+                    'b' => '\u{8}',
+                    'f' => '\u{c}',
+                    'n' => '\n',
+                    'r' => '\r',
+                    't' => '\t',
+                    other => other,
+                },
+                plain => plain,
+            });
+        };
+        let units = [first].into_iter().chain(unit(&rest[UNIT_BYTES..]));
+        let decoded = char::decode_utf16(units).next()?.unwrap_or(char::REPLACEMENT_CHARACTER);
+        self.0 = rest[UNIT_BYTES * decoded.len_utf16()..].chars();
+        Some(decoded)
+    }
+}
+
+/// The length of `\uXXXX`.
+const UNIT_BYTES: usize = 6;
+
+/// The UTF-16 code unit, if the text begins with a `\uXXXX` escape.
+fn unit(text: &str) -> Option<u16> {
+    u16::from_str_radix(text.strip_prefix(r"\u")?.get(..4)?, 16).ok()
 }
 
 struct Children<F>(F);
@@ -145,45 +179,11 @@ pub(crate) fn escaped(text: &str) -> String {
     quoted[1..quoted.len() - 1].to_owned()
 }
 
-/// Returns `None` if there is no lone surrogate.
-fn replace_lone_surrogates(text: &[u8]) -> Option<Vec<u8>> {
-    let mut out = Vec::with_capacity(text.len());
-    let mut rest = text;
-    let mut changed = false;
-    while let Some(at) = rest.iter().position(|byte| *byte == b'\\') {
-        out.extend_from_slice(&rest[..at]);
-        rest = &rest[at..];
-        let taken = match (unit(rest), rest.get(6..).and_then(unit)) {
-            (Some(0xd800..=0xdbff), Some(0xdc00..=0xdfff)) => 12,
-            (Some(0xd800..=0xdfff), _) => 0,
-            (Some(_), _) => 6,
-            (None, _) => rest.len().min(2),
-        };
-        if taken == 0 {
-            changed = true;
-            out.extend_from_slice(br"\ufffd");
-            rest = &rest[6..];
-        } else {
-            out.extend_from_slice(&rest[..taken]);
-            rest = &rest[taken..];
-        }
-    }
-    out.extend_from_slice(rest);
-    changed.then_some(out)
-}
-
-/// The UTF-16 code unit, if the text begins with a `\uXXXX` escape.
-fn unit(text: &[u8]) -> Option<u16> {
-    let digits = text.strip_prefix(br"\u")?.get(..4)?;
-    // `from_str_radix` would accept a sign.
-    let hex = digits.iter().all(u8::is_ascii_hexdigit);
-    hex.then(|| u16::from_str_radix(std::str::from_utf8(digits).ok()?, 16).ok())?
-}
-
 #[cfg(test)]
 mod tests {
     use super::Json;
     use crate::request::selector::scalar;
+    use crate::schemes::transform::escape_unicode;
     use proptest::prelude::*;
     use serde_json::{Value, json};
 
@@ -225,6 +225,14 @@ mod tests {
     }
 
     proptest! {
+        #[test]
+        fn strings_are_decoded_as_serde_does(text in any::<String>()) {
+            let written = Value::from(text.as_str()).to_string();
+            for written in [written.as_bytes(), &escape_unicode(written.as_bytes())] {
+                prop_assert_eq!(Json::parse(written).and_then(Json::text), Some(text.as_str().into()));
+            }
+        }
+
         #[test]
         fn find_agrees_with_parsing_the_whole_body(value in any_json(), path in "(/[abc01]){1,3}") {
             let text = value.to_string();

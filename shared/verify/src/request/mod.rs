@@ -11,7 +11,7 @@ use json::Json;
 
 use crate::verdict::Rejection;
 use std::borrow::Cow;
-use std::cell::OnceCell;
+use std::cell::{OnceCell, RefCell};
 use std::net::IpAddr;
 
 /// The longest value of a body that a scheme reads, and the longest body that one decodes as a whole, in bytes. This bounds
@@ -47,18 +47,41 @@ pub struct Request<'a> {
 pub(crate) struct View<'a> {
     pub(crate) request: Request<'a>,
     json: OnceCell<Option<Json<'a>>>,
+    /// The value at each JSON pointer that was looked up. A scheme reads each several times.
+    found: RefCell<Vec<(String, Option<Json<'a>>)>>,
     multipart: OnceCell<Vec<Part<'a>>>,
     query: OnceCell<Vec<Pair>>,
 }
 
 impl<'a> View<'a> {
     pub(crate) fn new(request: Request<'a>) -> Self {
-        Self { request, json: OnceCell::new(), multipart: OnceCell::new(), query: OnceCell::new() }
+        Self {
+            request,
+            json: OnceCell::new(),
+            found: RefCell::default(),
+            multipart: OnceCell::new(),
+            query: OnceCell::new(),
+        }
     }
 
     /// The body as JSON. Ignores the content type, because SNS sends JSON as plain text.
     pub(crate) fn json(&self) -> Option<Json<'a>> {
         *self.json.get_or_init(|| Json::parse(self.request.body))
+    }
+
+    /// The value at a pointer in the JSON body. Calls `find` only the first time.
+    pub(crate) fn json_at(
+        &self,
+        pointer: &str,
+        find: impl FnOnce(Json<'a>) -> Option<Json<'a>>,
+    ) -> Option<Json<'a>> {
+        let mut found = self.found.borrow_mut();
+        if let Some((_, value)) = found.iter().find(|(known, _)| known == pointer) {
+            return *value;
+        }
+        let value = self.json().and_then(find);
+        found.push((pointer.to_owned(), value));
+        value
     }
 
     /// Schemes call this before they decode many values of the body.
@@ -118,21 +141,22 @@ impl<'a> View<'a> {
 
     pub(crate) fn form_value(&self, name: &str) -> Result<Option<Cow<'_, [u8]>>, Rejection> {
         let what = || format!("form field {name}");
-        let encoded = form::encoded_pairs(self.form()).filter(|(key, _)| form::is_encoded(key, name));
-        let parts = self.multipart().iter().filter(|(key, _)| key == name).map(|(_, value)| *value);
-        // The content type allows only one of the two.
-        let (encoded, part) = (single(encoded.map(|(_, value)| value), what)?, single(parts, what)?);
-        if encoded.or(part).is_some_and(|value| value.len() > MAX_DECODED_BYTES) {
+        let encoded = || form::encoded_pairs(self.form()).filter(|(key, _)| form::is_encoded(key, name));
+        let parts = || self.multipart().iter().filter(|(key, _)| key == name).map(|(_, value)| *value);
+        if encoded().map(|(_, value)| value).chain(parts()).any(|value| value.len() > MAX_DECODED_BYTES) {
             return Err(TooLong.rejection(what()));
         }
-        Ok(encoded.map(|value| Cow::Owned(form::decode(value))).or(part.map(Cow::Borrowed)))
+        single(
+            encoded().map(|(_, value)| Cow::Owned(form::decode(value))).chain(parts().map(Cow::Borrowed)),
+            what,
+        )
     }
 }
 
-fn single<'v>(
-    mut values: impl Iterator<Item = &'v [u8]>,
+fn single<T: PartialEq>(
+    mut values: impl Iterator<Item = T>,
     what: impl FnOnce() -> String,
-) -> Result<Option<&'v [u8]>, Rejection> {
+) -> Result<Option<T>, Rejection> {
     match values.next() {
         Some(first) if values.any(|value| value != first) => {
             Err(Rejection::malformed(format!("{} appears twice with different values", what())))

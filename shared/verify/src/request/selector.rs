@@ -65,7 +65,7 @@ impl Selector {
             Self::HeaderFamily(_) => self.all(view).into_iter().next(),
             Self::Query(name) => view.query_value(name)?,
             Self::Form(name) => view.form_value(name)?,
-            Self::Json(pointer) => match view.json().and_then(|root| pointer.first_in(root)) {
+            Self::Json(pointer) => match view.json_at(&pointer.text, |root| pointer.first_in(root)) {
                 Some(value) => value.scalar().map_err(|too_long| too_long.rejection(self))?,
                 None => None,
             },

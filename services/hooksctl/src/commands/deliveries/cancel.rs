@@ -21,7 +21,7 @@ use serde_json::json;
 #[derive(Debug, clap::Args)]
 pub struct Args {
     /// Events such as demo/2, or ids of deliveries
-    #[arg(conflicts_with_all = ["from", "until", "dry_run"])]
+    #[arg(conflicts_with_all = ["from", "until", "include_failed", "dry_run"])]
     deliveries: Vec<String>,
     /// Only to this push subscription
     #[arg(long, short = 's', value_name = "NAME")]
@@ -32,6 +32,9 @@ pub struct Args {
     /// Events received before then: RFC 3339, or 2h
     #[arg(long, value_parser = parse_timestamp, value_name = "TIME", requires = "subscription")]
     until: Option<Timestamp>,
+    /// Failed ones too, so that nobody retries them
+    #[arg(long, requires = "subscription")]
+    include_failed: bool,
     /// Only show how many
     #[arg(long, conflicts_with = "yes")]
     dry_run: bool,
@@ -52,10 +55,18 @@ pub async fn run(global: &Global, args: Args) -> Result<()> {
         )
     })?;
     let subscription = inspector.subscription_id(name).await?;
-    let request = BulkCancel { subscription, from: args.from, until: args.until, dry_run: true };
+    let request = BulkCancel {
+        subscription,
+        from: args.from,
+        until: args.until,
+        include_failed: args.include_failed,
+        dry_run: true,
+    };
     let count = inspector.cancel_deliveries(&request).await?.cancelled;
     let least = if count > BulkCancel::MAX_EXACT_COUNT { "at least " } else { "" };
-    let summary = format!("{least}{}", counted(count, "pending delivery", "pending deliveries"));
+    let state = if args.include_failed { "pending or failed" } else { "pending" };
+    let summary =
+        format!("{least}{}", counted(count, &format!("{state} delivery"), &format!("{state} deliveries")));
     if args.dry_run {
         return line(&if global.json {
             json!({"count": count, "dry_run": true}).to_string()
@@ -65,7 +76,7 @@ pub async fn run(global: &Global, args: Args) -> Result<()> {
     }
     note(&summary);
     if count == 0 {
-        return Err(CommandError::not_found("no pending deliveries match").into());
+        return Err(CommandError::not_found(format!("no {state} deliveries match")).into());
     }
     confirm(args.yes, &format!("Cancel {least}{count}?"))?;
     let result = inspector.cancel_deliveries(&BulkCancel { dry_run: false, ..request }).await?;

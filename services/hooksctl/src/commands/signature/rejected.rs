@@ -83,7 +83,10 @@ fn verify_again(
 ) -> Option<String> {
     let RejectedRequestDetail { rejected, target, headers, remote_addr, body_base64, .. } = detail;
     // These rejections have nothing to do with the signature.
-    if matches!(rejected.status, 405 | 408 | 413 | 500 | 508) || target.starts_with("/publish/") {
+    if matches!(rejected.status, 405 | 408 | 413 | 500 | 508)
+        || rejected.verdict == "late_handshake"
+        || target.starts_with("/publish/")
+    {
         return None;
     }
     let with = match (&definition.origin, &secret) {

@@ -135,7 +135,7 @@ pub async fn set_secret(global: &Global, args: SetSecretArgs) -> Result<()> {
     // Only now can no further event be forged.
     if cancels {
         let cancelled = cancel_undelivered(&inspector, &args.name, false).await.context(
-            "the secret is set, but not all events were cancelled: run `hooksctl deliveries cancel --subscription NAME`",
+            "the secret is set, but not all events were cancelled: run `hooksctl deliveries cancel --subscription NAME --include-failed`",
         )?;
         note(&format!("Cancelled {}. The events stay stored.", counted(cancelled, "delivery", "deliveries")));
     }
@@ -161,7 +161,9 @@ async fn offer_to_cancel(inspector: &Inspector, args: &SetSecretArgs) -> Result<
     }
     let answer = prompt("Cancel them?", false)?;
     if answer.is_none() {
-        note("To cancel them, run `hooksctl deliveries cancel --subscription NAME` for each subscription.");
+        note(
+            "To cancel them, run `hooksctl deliveries cancel --subscription NAME --include-failed` for each subscription.",
+        );
     }
     Ok(answer == Some(true))
 }
@@ -170,7 +172,13 @@ async fn offer_to_cancel(inspector: &Inspector, args: &SetSecretArgs) -> Result<
 async fn cancel_undelivered(inspector: &Inspector, source: &str, dry_run: bool) -> Result<i64> {
     let mut count = 0;
     for subscription in inspector.subscriptions(Some(source)).await? {
-        let request = BulkCancel { subscription: subscription.id, from: None, until: None, dry_run };
+        let request = BulkCancel {
+            subscription: subscription.id,
+            from: None,
+            until: None,
+            include_failed: true,
+            dry_run,
+        };
         count += inspector.cancel_deliveries(&request).await?.cancelled;
     }
     Ok(count)

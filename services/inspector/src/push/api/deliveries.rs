@@ -201,5 +201,11 @@ pub async fn bulk_cancel(
             true => store::deliveries::plan_cancel(&db, id, None, (from, until)).await?.count,
             false => deliveries::cancel_where(&db, &actor, id, None, (from, until)).await?,
         };
-    Ok(Json(BulkCancelResult { cancelled, dry_run: input.dry_run }))
+    // These come last, because a pending delivery can fail meanwhile.
+    let failed = match (input.include_failed, input.dry_run) {
+        (false, _) => 0,
+        (true, true) => store::deliveries::plan_cancel_failed(&db, id, (from, until)).await?.count,
+        (true, false) => deliveries::cancel_failed(&db, &actor, id, (from, until)).await?,
+    };
+    Ok(Json(BulkCancelResult { cancelled: cancelled + failed, dry_run: input.dry_run }))
 }

@@ -43,6 +43,14 @@ hooks_core::statements! {
          from hooks_relay.attempts where delivery_id = any($1)
          order by number desc, delivery_id limit 500";
     LATENCY = include_str!("deliveries_latency.sql");
+    /// The failed deliveries of the subscription $1 whose events were received in [$2, $3), counted up to 10,001.
+    COUNT_FAILED =
+        "select count(*) as count, min(received_at) as oldest, max(received_at) as newest from (
+             select received_at from hooks_relay.deliveries
+             where subscription_id = $1 and state = 'failed'
+                 and received_at >= coalesce($2::timestamptz, '-infinity')
+                 and received_at < coalesce($3::timestamptz, 'infinity')
+             limit 10001) failed";
     PLAN_CANCEL = include_str!("plan_cancel.sql");
 }
 
@@ -166,6 +174,15 @@ pub struct CancelPlan {
 
 /// From this time on, and before that one.
 pub type Period = (Option<OffsetDateTime>, Option<OffsetDateTime>);
+
+/// As [`plan_cancel`], for the failed deliveries.
+pub async fn plan_cancel_failed(
+    db: &Connection,
+    subscription: &SubscriptionId,
+    (from, until): Period,
+) -> Result<CancelPlan, StoreError> {
+    Ok(db.one(COUNT_FAILED, &[&subscription, &from, &until]).await?)
+}
 
 /// Counts the pending deliveries of a subscription whose events were received in this period.
 pub async fn plan_cancel(

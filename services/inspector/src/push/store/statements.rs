@@ -53,6 +53,7 @@ hooks_core::statements! {
          set state = 'cancelled', completed_at = clock_timestamp()
          where id = $1 and state = 'pending'
          returning id";
+    pub(crate) CANCEL_FAILED = include_str!("cancel_failed.sql");
     pub(crate) CANCEL_WHERE = include_str!("cancel_where.sql");
     /// How many events the subscription $1 has not reached yet.
     pub(crate) COUNT_BACKLOG = "select behind from hooks_relay.subscription_backlog where subscription_id = $1";

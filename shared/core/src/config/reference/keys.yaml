@@ -624,7 +624,7 @@ sections:
         default: 256MiB
         about: >-
           The memory for all request bodies, at least `1MiB`. If it is too low, bursts get 503. If it is too high, a burst
-          can exhaust the memory of the process, which needs up to `384MiB` more.
+          can exhaust the memory of the process, which needs about half as much again, and `256MiB` more.
       commit_deadline:
         type: duration
         default: 10s
