@@ -7,7 +7,7 @@ use super::transaction::{lock, lock_live};
 use hooks_api::{DeliveryId, DeliveryState, SubscriptionId, SubscriptionState};
 use hooks_core::audit::{Actor, Entry, record};
 use hooks_core::day::Day;
-use hooks_core::db::{Connection, FromRow, notify_once, transaction};
+use hooks_core::db::{Connection, FromRow, Sql, notify_once, transaction};
 use serde_json::json;
 use std::collections::BTreeMap;
 use time::OffsetDateTime;
@@ -244,7 +244,7 @@ pub async fn cancel_failed(
 async fn cancel_in_batches(
     db: &Connection,
     actor: &Actor,
-    statement: &'static str,
+    statement: Sql,
     subscription: &SubscriptionId,
     source: Option<&str>,
     (from, until): Period,
