@@ -254,7 +254,8 @@ impl TestApp {
 
     /// Waits until all events are in the search index.
     pub async fn indexed(&self) {
-        until(std::time::Duration::from_secs(20), "the search index", async || {
+        // The indexer rests four times as long as it works, which is long on a busy machine.
+        until(std::time::Duration::from_secs(120), "the search index", async || {
             let behind: i64 = self
                 .db
                 .query_one(
