@@ -8,12 +8,11 @@ const ROLES: [&str; 5] = ["ingest", "subscribe", "push_worker", "inspector", "re
 
 /// The writes that are allowed on the most important tables ([`TABLES`]). All others must fail. Grants of
 /// single columns are not listed.
-const MAY_WRITE: [(&str, &str, &str); 17] = [
+const MAY_WRITE: [(&str, &str, &str); 16] = [
     ("ingest", "INSERT", "events"),
     ("ingest", "INSERT", "source_heads"),
     ("ingest", "UPDATE", "source_heads"),
     ("ingest", "INSERT", "event_days"),
-    ("ingest", "UPDATE", "event_days"),
     ("push_worker", "INSERT", "deliveries"),
     ("push_worker", "UPDATE", "deliveries"),
     ("push_worker", "INSERT", "attempts"),
