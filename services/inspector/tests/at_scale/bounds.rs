@@ -61,6 +61,9 @@ const NOT_WALKED: &[&str] = &[
     "index::REPLACE",
     // Reads deliveries only while a partition is detached.
     "store::RETURNING_DAY",
+    // Their cost is not checked yet. They read at most the failed deliveries of one subscription.
+    "deliveries::COUNT_FAILED",
+    "statements::CANCEL_FAILED",
 ];
 
 /// Whether a table grows with the log or with the delivery history.
