@@ -36,10 +36,13 @@ const MORE: &[(&str, i64)] = &[
     // Subscriptions times up to 10,000 counted deliveries. The sample may be taken during a bulk change, before any
     // vacuum.
     ("samples::TAKE", 70_000),
+    // Up to 10,001 counted rows, which may each lie in another page: here, about 3,400 pages.
+    ("deliveries::COUNT_FAILED", 4_000),
     // A thousand changed rows per batch, each in six indexes.
     ("statements::PICK_FAILED", 8_000),
     ("statements::RETRY_PICKED", 30_000),
     ("statements::CANCEL_WHERE", 25_000),
+    ("statements::CANCEL_FAILED", 25_000),
     // Once per action, the index entries of the deliveries that it has cancelled: here, 20,000.
     ("statements::END_FAILING", 25_000),
     // The subscription's backlog: here, a thousand deliveries.
@@ -61,9 +64,6 @@ const NOT_WALKED: &[&str] = &[
     "index::REPLACE",
     // Reads deliveries only while a partition is detached.
     "store::RETURNING_DAY",
-    // Their cost is not checked yet. They read at most the failed deliveries of one subscription.
-    "deliveries::COUNT_FAILED",
-    "statements::CANCEL_FAILED",
 ];
 
 /// Whether a table grows with the log or with the delivery history.

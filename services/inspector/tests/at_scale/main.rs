@@ -182,6 +182,10 @@ async fn change(walker: &Walker<'_>, admin: &Browser, places: &Places) {
     let action = |id: &str, what: &str| format!("/api/deliveries/{id}/{what}");
     walker.send(admin, "POST", &action(&places.failed_delivery, "retry"), serde_json::Value::Null).await;
     walker.send(admin, "POST", &action(&places.failed_delivery, "cancel"), serde_json::Value::Null).await;
+    for dry_run in [true, false] {
+        let input = json!({"subscription": "sub_busy", "include_failed": true, "dry_run": dry_run});
+        walker.send(admin, "POST", "/api/deliveries/cancel", input).await;
+    }
     walker.send(admin, "POST", "/api/push-subscriptions/sub_busy/test", serde_json::Value::Null).await;
     walker.send(admin, "DELETE", "/api/push-subscriptions/sub_paused", serde_json::Value::Null).await;
 }

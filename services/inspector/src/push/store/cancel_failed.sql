@@ -8,6 +8,8 @@ where id = any(array(
             and ($2::timestamptz is null or received_at >= $2)
             and ($3::timestamptz is null or received_at < $3)
             and ($4::text is null or source = $4)
+        -- The order of `deliveries_failed_by_subscription`, so that no plan scans the table.
+        order by id
         limit $5))
     and state = 'failed'
 returning id

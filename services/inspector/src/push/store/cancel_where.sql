@@ -8,6 +8,8 @@ where id = any(array(
             and ($2::timestamptz is null or received_at >= $2)
             and ($3::timestamptz is null or received_at < $3)
             and ($4::text is null or source = $4)
+        -- The order of `deliveries_due`. Without it, a subscription with a long history gets a scan of the table.
+        order by coalesce(claim_expires_at, next_attempt_at)
         limit $5))
     and state = 'pending'
 returning id
