@@ -63,7 +63,7 @@ pub async fn everything_is_delivered_while_push_workers_are_killed() {
 
 async fn until_delivered_at_least(stack: &Stack, count: usize) {
     let sql = "select count(*) from deliveries where state = 'delivered'";
-    until(180 * SECOND, &format!("{count} deliveries"), async || {
+    until(60 * SECOND, &format!("{count} deliveries"), async || {
         let delivered: usize = stack.psql(sql).await.parse().expect("a number");
         if delivered >= count { Ok(()) } else { Err(format!("{delivered}")) }
     })

@@ -254,8 +254,7 @@ impl TestApp {
 
     /// Waits until all events are in the search index.
     pub async fn indexed(&self) {
-        // The indexer rests four times as long as it works, which is long on a busy machine.
-        until(std::time::Duration::from_secs(120), "the search index", async || {
+        until(std::time::Duration::from_secs(20), "the search index", async || {
             let behind: i64 = self
                 .db
                 .query_one(
