@@ -156,7 +156,10 @@ create table hooks_relay.deliveries (
 -- For claims. An expired lease is due again, so nothing has to sweep.
 create index deliveries_due on hooks_relay.deliveries (subscription_id, (coalesce(claim_expires_at, next_attempt_at)))
     where state in ('pending', 'processing');
--- These two are small: fan-out creates its deliveries as `processing`, so most rows never enter them.
+-- Counts the requests in flight without reading the deliveries that wait for a retry.
+create index deliveries_processing on hooks_relay.deliveries (subscription_id, claim_expires_at) where state = 'processing';
+-- These three are small: fan-out creates its deliveries as `processing`, so most rows never enter them.
+create index deliveries_pending on hooks_relay.deliveries (subscription_id, received_at, sequence) where state = 'pending';
 create index deliveries_new on hooks_relay.deliveries (subscription_id, next_attempt_at)
     where state = 'pending' and cycle_attempts + unsent = 0;
 create index deliveries_lost on hooks_relay.deliveries (subscription_id, claim_expires_at)
