@@ -9,6 +9,8 @@ create table hooks_relay.sources (
     retention interval,
     -- Removing a paused source does not release its events.
     paused bool not null default false,
+    -- When the last pause ended. The wait before that makes no subscription lag.
+    resumed_at timestamptz,
     -- Every location that has held a credential, such as `header:X-Gitlab-Token`.
     credentials text[] not null default '{}',
     -- Every header that a verifier has read or signed, in lower case.

@@ -52,6 +52,7 @@ create table hooks_relay.push_subscriptions (
 );
 -- `hooksctl push apply` finds subscriptions by name. The name of a deleted one can be used again.
 create unique index push_subscriptions_name on hooks_relay.push_subscriptions (name) where deleted_at is null;
+create index push_subscriptions_by_source on hooks_relay.push_subscriptions (source);
 
 -- The status of a subscription. Every claim and every operator's action locks this row first, which serializes them.
 create table hooks_relay.subscription_cursors (
@@ -67,6 +68,8 @@ create table hooks_relay.subscription_cursors (
     last_claimed_at timestamptz not null default 'epoch',
     -- When the last delivery began its first attempt.
     last_new_at timestamptz not null default 'epoch',
+    -- When a claim last filled the window.
+    window_full_at timestamptz,
     -- How many requests `rate` still allowed at `rate_at`.
     rate_left real not null default 1,
     rate_at timestamptz not null default now(),
@@ -86,6 +89,8 @@ create table hooks_relay.subscription_cursors (
     last_error text,
     -- The last success that followed a failure, or was the first one.
     recovered_at timestamptz,
+    -- The last success that followed five minutes of failures.
+    outage_ended_at timestamptz,
 
     -- The window (ADR 21): how many requests may be in flight now, and why it was last reduced.
     window_size int not null default 10 check (window_size >= 1),

@@ -74,9 +74,10 @@ grant execute on function hooks_relay.lock_sources, hooks_relay.add_source_secre
 -- Push. The worker updates cursors and deliveries; only operators change subscriptions.
 grant select on hooks_relay.claim_protocol, hooks_relay.push_subscriptions, hooks_relay.subscription_capacity
     to PREFIX_push_worker, PREFIX_inspector;
-grant select on hooks_relay.subscription_backlog to PREFIX_inspector;
+grant select on hooks_relay.next_due_deliveries, hooks_relay.incidents to PREFIX_push_worker, PREFIX_inspector;
 -- Not `state`, `source` or `filter_id`: only operators resume a subscription or change its source or filter.
 grant select, update (cursor, last_claimed_at, last_new_at, rate_left, rate_at, caught_up_at, last_attempt_succeeded,
+        window_full_at, outage_ended_at,
         consecutive_failures, failing_since, last_failure_at, last_status, last_error, recovered_at, window_size,
         window_reason, window_version, baseline_seconds, baseline_failures, baseline_until, backoff_until, backoff_seconds)
     on hooks_relay.subscription_cursors
@@ -87,7 +88,7 @@ grant select on hooks_relay.system_notices, hooks_relay.last_maintenance to PREF
 grant select on hooks_relay.subscription_settings, hooks_relay.failing_subscriptions to PREFIX_push_worker;
 grant select, update on hooks_relay.subscription_tests to PREFIX_push_worker;
 grant select, insert on hooks_relay.subscription_tests to PREFIX_inspector;
-grant execute on function hooks_relay.disable_subscription, hooks_relay.append_system_event, hooks_relay.report_incident
+grant execute on function hooks_relay.disable_subscription, hooks_relay.append_system_event, hooks_relay.report_incidents
     to PREFIX_push_worker;
 grant select, insert, update on hooks_relay.push_subscriptions, hooks_relay.subscription_cursors to PREFIX_inspector;
 grant select on hooks_relay.attempts to PREFIX_inspector;

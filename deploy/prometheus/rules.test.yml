@@ -72,8 +72,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: ticket}
             exp_annotations:
-              summary: No push-worker reports how long deliveries have been due
-              action: "Check that these rules match the running build. Look at /metrics of a push-worker."
+              summary: No push-worker reports the lag of subscriptions
+              action: "Read the log of a push-worker, and check that these rules match the running build."
       - eval_time: 10m
         alertname: HooksMaintenanceNoData
         exp_alerts:
@@ -104,8 +104,8 @@ tests:
       - {series: 'hooks_ingest_outage_webhooks_total{outcome="stored"}', values: '0x49 101x10'}
       - {series: 'hooks_ingest_outage_webhooks_total{outcome="expired"}', values: '0x60'}
       - {series: 'hooks_ingest_requests_total{source="github", outcome="bad_signature"}', values: '0+1x60'}
-      - {series: 'hooks_push_oldest_due_seconds{instance="c"}', values: '3x60'}
-      - {series: 'hooks_push_due_deliveries{instance="c"}', values: '20x60'}
+      - {series: 'hooks_push_lag_seconds{instance="c", subscription="shop"}', values: '3x60'}
+      - {series: 'hooks_push_pending_events{instance="c"}', values: '20x60'}
       - {series: 'hooks_push_superseded_total{instance="c"}', values: '4x60'}
       - {series: 'hooks_pg_notify_queue_usage', values: '0.001x60'}
       - {series: 'hooks_pg_replication_replay_lag_seconds{application_name="standby"}', values: '1x60'}
@@ -119,7 +119,7 @@ tests:
       - {eval_time: 55m, alertname: HooksWebhooksDropped}
       - {eval_time: 50m, alertname: HooksIngestUnavailable}
       - {eval_time: 50m, alertname: HooksRefusalsHigh}
-      - {eval_time: 50m, alertname: HooksDeliveriesOverdue}
+      - {eval_time: 50m, alertname: HooksSubscriptionLagging}
       - {eval_time: 50m, alertname: HooksDeliveriesNoData}
       - {eval_time: 50m, alertname: HooksBacklogGrows}
       - {eval_time: 50m, alertname: HooksClaimsSuperseded}
@@ -255,26 +255,36 @@ tests:
   - name: nobody takes what is due, claims are superseded, deliveries are given up
     interval: 1m
     input_series:
-      - {series: 'hooks_push_oldest_due_seconds{instance="c"}', values: '0+60x60'}
-      - {series: 'hooks_push_oldest_due_seconds{instance="d"}', values: '0+60x60'}
-      - {series: 'hooks_push_due_deliveries{instance="c"}', values: '9000+100x90'}
+      - {series: 'hooks_push_lag_seconds{instance="c", subscription="shop"}', values: '0+60x60'}
+      - {series: 'hooks_push_lag_seconds{instance="c", subscription="retrying"}', values: '0+60x60'}
+      - {series: 'hooks_push_lagging{instance="c", subscription="shop", limited_by="workers"}', values: '_x14 1x40'}
+      - {series: 'hooks_push_claimable_deliveries{instance="c"}', values: '10x60'}
+      - {series: 'hooks_push_claims_total{instance="c"}', values: '7x60'}
+      - {series: 'hooks_push_pending_events{instance="c"}', values: '9000+100x90'}
       - {series: 'hooks_push_superseded_total{instance="c"}', values: '0+2x60'}
       - {series: 'hooks_push_lost_to_ceiling_total{instance="c"}', values: '0x20 1x40'}
     alert_rule_test:
       - eval_time: 15m
-        alertname: HooksDeliveriesOverdue
+        alertname: HooksSubscriptionLagging
+        exp_alerts:
+          - exp_labels: {severity: page, subscription: shop}
+            exp_annotations:
+              summary: The subscription shop is 15m 0s behind
+              action: "Run hooksctl push show 'shop' to see what limits it."
+      - eval_time: 15m
+        alertname: HooksDeliveriesUnclaimed
         exp_alerts:
           - exp_labels: {severity: page}
             exp_annotations:
-              summary: A delivery has been due for 15m 0s
-              action: "Check that push-workers are running and ready. Their logs and hooksctl deliveries list show which receiver delays them."
+              summary: 10 deliveries could start, but no push-worker claims any
+              action: "Check that push-workers are ready, and read their logs."
       - eval_time: 60m
         alertname: HooksBacklogGrows
         exp_alerts:
           - exp_labels: {severity: ticket}
             exp_annotations:
-              summary: 15000 deliveries are due, and the number is growing
-              action: "If the receivers can handle more, add push-workers or raise max_in_flight."
+              summary: 15000 events wait for delivery, and the number is growing
+              action: "Run hooksctl push list to see which subscriptions they wait for."
       - eval_time: 45m
         alertname: HooksClaimsSuperseded
         exp_alerts:

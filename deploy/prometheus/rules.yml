@@ -85,31 +85,39 @@ groups:
           summary: "Every request of the subscription {{ $labels.subscription }} has failed for {{ $value | humanizeDuration }}"
           action: "Run hooksctl push show '{{ $labels.subscription }}' to see why."
 
-      - alert: HooksDeliveriesOverdue
-        # Nobody has claimed the oldest due delivery: no worker runs, or the workers cannot keep up.
-        expr: max(hooks_push_oldest_due_seconds) > 120
-        for: 5m
+      - alert: HooksSubscriptionLagging
+        # An event has waited 15 minutes for its first try. This ends when the wait is below five minutes.
+        expr: max by (subscription) (hooks_push_lag_seconds) and on(subscription) hooks_push_lagging
         labels: {severity: page}
         annotations:
-          summary: "A delivery has been due for {{ $value | humanizeDuration }}"
-          action: "Check that push-workers are running and ready. Their logs and hooksctl deliveries list show which receiver delays them."
+          summary: "The subscription {{ $labels.subscription }} is {{ $value | humanizeDuration }} behind"
+          action: "Run hooksctl push show '{{ $labels.subscription }}' to see what limits it."
+
+      - alert: HooksDeliveriesUnclaimed
+        # This also covers retries, which do not make a subscription lag.
+        expr: max(hooks_push_claimable_deliveries) > 0 and on() sum(rate(hooks_push_claims_total[5m])) == 0
+        for: 2m
+        labels: {severity: page}
+        annotations:
+          summary: "{{ $value }} deliveries could start, but no push-worker claims any"
+          action: "Check that push-workers are ready, and read their logs."
 
       - alert: HooksDeliveriesNoData
-        # Workers respond, but do not report this metric, so the alert above cannot fire.
-        expr: absent(hooks_push_oldest_due_seconds) and on() max(up{job="hooks", service="push-worker"}) == 1
+        # Workers respond, but cannot measure the lag, so the alerts above cannot fire.
+        expr: absent(hooks_push_pending_events) and on() max(up{job="hooks", service="push-worker"}) == 1
         for: 5m
         labels: {severity: ticket}
         annotations:
-          summary: "No push-worker reports how long deliveries have been due"
-          action: "Check that these rules match the running build. Look at /metrics of a push-worker."
+          summary: "No push-worker reports the lag of subscriptions"
+          action: "Read the log of a push-worker, and check that these rules match the running build."
 
       - alert: HooksBacklogGrows
-        expr: max(hooks_push_due_deliveries) > 10000 and deriv(max(hooks_push_due_deliveries)[30m:1m]) > 0
+        expr: max(hooks_push_pending_events) > 10000 and deriv(max(hooks_push_pending_events)[30m:1m]) > 0
         for: 30m
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $value }} deliveries are due, and the number is growing"
-          action: "If the receivers can handle more, add push-workers or raise max_in_flight."
+          summary: "{{ $value }} events wait for delivery, and the number is growing"
+          action: "Run hooksctl push list to see which subscriptions they wait for."
 
       - alert: HooksClaimsSuperseded
         # Each one is a webhook that was sent twice: the lease is too short for slow receivers, or workers stall.

@@ -30,8 +30,15 @@ create or replace function hooks_relay.system_event_text(type text, name text, o
     language sql stable as $$
     select translate(case type
         when 'subscription.failing' then format('Subscription %s has been failing for %s: %s. %s waiting.',
-            name, span, coalesce(error, 'no request succeeds'),
-            hooks_relay.pluralize((data->>'pending')::bigint, 'event is', 'events are'))
+            name, span, coalesce(error, 'no request succeeds'), waiting)
+        when 'subscription.lagging' then format('Subscription %s has been lagging for %s, because %s. %s waiting.',
+            name, span, case data->>'limited_by'
+                when 'receiver' then 'the receiver is too slow'
+                when 'rate' then 'its rate limit is too low'
+                when 'order' then 'it sends events in order'
+                when 'script' then 'its script is too slow'
+                else 'too few push-workers are running' end, waiting)
+        when 'subscription.caught_up' then format('Subscription %s has caught up after %s.', name, span)
         when 'subscription.recovered' then format(
             'Subscription %s has recovered after %s. Waiting events are being sent.', name, span)
         when 'subscription.disabled' then format(
@@ -62,6 +69,8 @@ create or replace function hooks_relay.system_event_text(type text, name text, o
     -- Chat services read mentions and links in angle brackets, and errors can quote other people's servers.
     end, '<>', '()')
     from rtrim(data->>'error', '.') as error,
+        concat(case when data->'is_upper_bound' = 'true' then 'At most ' end,
+            hooks_relay.pluralize((data->>'pending')::bigint, 'event is', 'events are')) as waiting,
         lateral (select floor(extract(epoch from now() - (data->>'since')::timestamptz) / 60)::bigint as minutes) m,
         lateral (select case when minutes < 120 then hooks_relay.pluralize(greatest(minutes, 1), 'minute', 'minutes')
             when minutes < 2880 then minutes / 60 || ' hours' else minutes / 1440 || ' days' end as span) s
@@ -148,29 +157,31 @@ revoke execute on function hooks_relay.append_system_event from public;
 -- Incidents -----------------------------------------------------------------------------------------------------------
 
 create or replace view hooks_relay.failing_subscriptions as
-select c.subscription_id, s.name, c.source, c.failing_since, c.last_failure_at, c.last_status, c.last_error,
-    (select behind from hooks_relay.subscription_backlog b where b.subscription_id = c.subscription_id) + (
-        select count(*) from hooks_relay.deliveries d
-        where d.subscription_id = c.subscription_id and d.state in ('pending', 'processing')) as pending
+select c.subscription_id, s.name, c.source, c.failing_since, c.last_failure_at, c.last_status, c.last_error
 from hooks_relay.subscription_cursors c
 join hooks_relay.push_subscriptions s on s.id = c.subscription_id
 where c.state = 'active' and c.failing_since is not null
     -- Operators may have cancelled the only delivery that failed.
-    and (c.last_failure_at > greatest(now(), c.failing_since + interval '10 minutes') - interval '5 minutes' or exists (
-        select from hooks_relay.deliveries d
-        where d.subscription_id = c.subscription_id and d.state in ('pending', 'processing')));
+    and (c.last_failure_at > greatest(now(), c.failing_since + interval '10 minutes') - interval '5 minutes'
+        or exists (select from hooks_relay.oldest_open_delivery(c.subscription_id)));
 
 -- The incidents that must be opened or closed now, with the type and the data of their event.
 create or replace view hooks_relay.incident_changes as
 with open as (
     select * from hooks_relay.incidents where closed_at is null
 ),
+lag as (
+    select subscription_id, lagging_since, untried_since, should_send from hooks_relay.subscription_lag()
+),
 problems (kind, subject, since, data) as (
     select 'subscription.failing', subscription_id, failing_since,
-        jsonb_build_object('status', last_status, 'error', last_error, 'pending', pending)
+        jsonb_build_object('status', last_status, 'error', last_error)
     from hooks_relay.failing_subscriptions f
     where failing_since <= now() - interval '5 minutes'
-        and not exists (select from open where kind = 'subscription.failing' and subject = f.subscription_id)
+    union all
+    select 'subscription.lagging', subscription_id, lagging_since, '{}'
+    from lag
+    where lagging_since is not null
     union all
     select 'source.rejecting', r.source, r.first_at,
         jsonb_build_object('source', r.source, 'rejected', r.requests, 'status', r.last_status, 'error', r.last_reason)
@@ -195,12 +206,18 @@ problems (kind, subject, since, data) as (
 )
 select kind, subject, since, kind as type, data
 from problems t
-where not exists (select from open o where o.kind = t.kind and o.subject = t.subject)
+where (kind, subject) not in (select kind, subject from open)
 union all
 select kind, subject, since, 'subscription.recovered', '{}'
 from open
 join hooks_relay.subscription_cursors c on c.subscription_id = subject
 where kind = 'subscription.failing' and c.recovered_at > since and c.failing_since is distinct from since
+union all
+select kind, subject, since, 'subscription.caught_up', '{}'
+from open
+join hooks_relay.subscription_cursors c on c.subscription_id = subject
+where kind = 'subscription.lagging' and c.state <> 'deleted' and subject not in (
+    select subscription_id from lag where not should_send or untried_since <= now() - interval '5 minutes')
 union all
 select kind, subject, since, 'source.recovered', jsonb_build_object('source', subject, 'after', kind)
 from open
@@ -212,34 +229,44 @@ from open
 join hooks_relay.outboxes o on o.name = subject
 where kind = 'outbox.stalled' and o.healthy_at > since;
 
--- Opens or closes one incident and stores its event. Returns the event's type and subject, or null if nothing changed.
-create or replace function hooks_relay.report_incident(event_id text, public_url text) returns text
+-- Opens or closes at most one incident for each of the ids, and stores their events. Returns the type and the subject
+-- of each.
+create or replace function hooks_relay.report_incidents(event_ids text[], public_url text) returns setof text
     language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
 declare
     change hooks_relay.incident_changes;
+    stored int := 0;
 begin
     if not exists (select from hooks_relay.incident_changes) then
-        return null;
+        return;
     end if;
     -- Workers take turns, and the next statement sees what the previous one has reported.
     perform from hooks_relay.source_heads where source = 'hooks.system' for no key update;
-    select * into change from hooks_relay.incident_changes order by since limit 1;
-    if not found or hooks_relay.store_system_event(change.subject, change.type, event_id,
-        change.data || jsonb_build_object('since', change.since), 1, public_url) is null
-    then
-        return null;
-    elsif change.type = change.kind then
-        insert into hooks_relay.incidents (kind, subject, since, opened_at)
-        values (change.kind, change.subject, change.since, now())
-        on conflict (kind, subject) do update
-        set since = excluded.since, opened_at = excluded.opened_at, closed_at = null;
-    else
-        update hooks_relay.incidents set closed_at = now() where kind = change.kind and subject = change.subject;
-    end if;
-    return change.type || ' ' || change.subject;
+    for change in select * from hooks_relay.incident_changes order by since limit cardinality(event_ids) loop
+        if change.type in ('subscription.failing', 'subscription.lagging') then
+            select change.data || jsonb_strip_nulls(
+                jsonb_build_object('pending', events, 'is_upper_bound', is_upper_bound, 'limited_by', limited_by))
+            into change.data from hooks_relay.subscription_lag(change.subject);
+            -- It was deleted, or has caught up just now.
+            continue when not found or change.type = 'subscription.lagging' and not change.data ? 'limited_by';
+        end if;
+        stored := stored + 1;
+        exit when hooks_relay.store_system_event(change.subject, change.type, event_ids[stored],
+            change.data || jsonb_build_object('since', change.since), 1, public_url) is null;
+        if change.type = change.kind then
+            insert into hooks_relay.incidents (kind, subject, since, opened_at)
+            values (change.kind, change.subject, change.since, now())
+            on conflict (kind, subject) do update
+            set since = excluded.since, opened_at = excluded.opened_at, closed_at = null;
+        else
+            update hooks_relay.incidents set closed_at = now()
+            where kind = change.kind and subject = change.subject collate "default";
+        end if;
+        return next change.type || ' ' || change.subject;
+    end loop;
 end
 $$;
-revoke execute on function hooks_relay.report_incident from public;
+revoke execute on function hooks_relay.report_incidents from public;
 
 -- Outages of the database (ADR 27) ------------------------------------------------------------------------------------
 

@@ -29,31 +29,47 @@ join hooks_relay.sources o on o.name = s.source and o.renew_after <> '{}'
 left join hooks_relay.source_secrets k on k.source = s.source
 where s.resign and s.signing = 'hooks' and s.deleted_at is null;
 
--- How many events a subscription has not reached yet.
-create or replace view hooks_relay.subscription_backlog as
-select c.subscription_id,
-    case when c.filter_id is not null and c.caught_up_at > statement_timestamp() - interval '5 seconds' then 0
-        when c.cursor < h.last_sequence then hooks_relay.count_after(c.source, c.cursor)
-        else 0 end as behind
-from hooks_relay.subscription_cursors c
-left join hooks_relay.source_heads h on h.source = c.source;
+-- The subscriptions with open deliveries, and when the first is due. Reads one index entry for each.
+create or replace recursive view hooks_relay.next_due_deliveries (subscription_id, due) as
+(select d.subscription_id, coalesce(d.claim_expires_at, d.next_attempt_at)
+ from hooks_relay.deliveries d where d.state in ('pending', 'processing') order by 1, 2 limit 1)
+union all
+select n.*
+from next_due_deliveries o
+cross join lateral (
+    select d.subscription_id, coalesce(d.claim_expires_at, d.next_attempt_at)
+    from hooks_relay.deliveries d
+    where d.state in ('pending', 'processing') and d.subscription_id > o.subscription_id
+    order by 1, 2 limit 1
+) n;
+
+-- The open delivery of a subscription's oldest event. Reads those in flight and one that is pending.
+create or replace function hooks_relay.oldest_open_delivery(subscription text) returns setof hooks_relay.deliveries
+    language sql stable as $$
+    (select * from hooks_relay.deliveries d
+     where d.subscription_id = subscription and d.state = 'pending' order by d.received_at, d.sequence limit 1)
+    union all
+    (select * from hooks_relay.deliveries d
+     where d.subscription_id = subscription and d.state = 'processing' order by d.claim_expires_at)
+    order by received_at, sequence limit 1
+$$;
+
+-- How many requests a rate allows now, if it allowed `rate_left` at `rate_at`. Null without a rate. A step back of the
+-- clock counts as elapsed time, because otherwise nothing would be sent until the clock has caught up. The upper limit
+-- keeps an invalid rate from failing the claims of other subscriptions.
+create or replace function hooks_relay.rate_allowance(rate real, rate_left real, rate_at timestamptz) returns float8
+    language sql volatile
+    return case when rate is not null then least(greatest(rate, 1), 100000,
+        rate_left + abs(extract(epoch from clock_timestamp() - rate_at))::float8 * rate) end;
 
 -- How many deliveries of a subscription may start now. Claims read this under the lock of the cursor row, in a later
--- statement, so that the snapshot is newer than the lock. `in_flight` counts claims whose lease holds, and `open`
--- unfinished deliveries. Columns that a statement does not use cost nothing. `order by` selects the index of open
--- deliveries, also in a plan for an empty table.
+-- statement, so that the snapshot is newer than the lock. `in_flight` counts claims whose lease holds. Columns that a
+-- statement does not use cost nothing. `order by` selects the right index, also in a plan for an empty table.
 create or replace view hooks_relay.subscription_capacity as
 select c.subscription_id, c.source, c.cursor, s.ordered, o.in_flight,
-    (select count(*) from (
-        select from hooks_relay.deliveries d
-        where d.subscription_id = c.subscription_id and d.state in ('pending', 'processing')
-        order by coalesce(d.claim_expires_at, d.next_attempt_at)
-        limit 1000) open)::int as open,
     greatest(0, least(
         case when c.backoff_until > statement_timestamp() then 0 else w.size - o.in_flight end,
-        -- The upper limit keeps an invalid rate from failing the claims of other subscriptions.
-        case when s.rate is not null then floor(least(greatest(s.rate, 1), 100000,
-            c.rate_left + extract(epoch from clock_timestamp() - c.rate_at)::float8 * s.rate))::int end
+        floor(hooks_relay.rate_allowance(s.rate, c.rate_left, c.rate_at))::int
     ))::int as capacity,
     w.size as window_size, o.retrying,
     -- If 1,000 deliveries wait and nothing has succeeded in the last minute, one new delivery may start every 100 ms.
@@ -61,13 +77,13 @@ select c.subscription_id, c.source, c.cursor, s.ordered, o.in_flight,
     case when c.failing_since is not null
         and (c.recovered_at is null or c.failing_since < statement_timestamp() - interval '1 minute')
         then (
-            select (c.last_new_at <= statement_timestamp() - interval '100 milliseconds')::int
+            select (abs(extract(epoch from statement_timestamp() - c.last_new_at)) >= 0.1)::int
             from (
-                select d.state, d.cycle_attempts + d.unsent as tries from hooks_relay.deliveries d
+                select d.cycle_attempts + d.unsent as tries from hooks_relay.deliveries d
                 where d.subscription_id = c.subscription_id and d.state in ('pending', 'processing')
                 order by coalesce(d.claim_expires_at, d.next_attempt_at) desc
                 limit 3000) latest
-            having count(*) filter (where tries > 0) >= 1000)
+            where tries > 0 offset 999 limit 1)
     end as capacity_for_new
 from hooks_relay.subscription_cursors c
 join hooks_relay.push_subscriptions s on s.id = c.subscription_id
@@ -77,8 +93,8 @@ cross join lateral (
     from (
         select d.cycle_attempts + d.unsent as tries from hooks_relay.deliveries d
         where d.subscription_id = c.subscription_id and d.state = 'processing'
-            and coalesce(d.claim_expires_at, d.next_attempt_at) > statement_timestamp()
-        order by coalesce(d.claim_expires_at, d.next_attempt_at)) leased
+            and d.claim_expires_at > statement_timestamp()
+        order by d.claim_expires_at) leased
 ) o;
 
 -- Makes workers notice a changed filter. The caller has locked the cursor row, so no worker is moving the cursor.

@@ -1,9 +1,10 @@
-# Scales push-workers by the number of due deliveries. Every worker reports the same number, the total in the database,
+# Scales push-workers by the deliveries that could start now and wait only for a worker. The backlog of a slow or failing
+# receiver does not count, because more workers would not reduce it. Every worker reports the total in the database,
 # so the metrics adapter must use the maximum, not the sum. For prometheus-adapter:
 #
 #   externalRules:
-#     - seriesQuery: 'hooks_push_due_deliveries'
-#       metricsQuery: 'max(hooks_push_due_deliveries{<<.LabelMatchers>>}) by (<<.GroupBy>>)'
+#     - seriesQuery: 'hooks_push_claimable_deliveries'
+#       metricsQuery: 'max(hooks_push_claimable_deliveries{<<.LabelMatchers>>}) by (<<.GroupBy>>)'
 #       resources: {overrides: {namespace: {resource: namespace}}}
 apiVersion: autoscaling/v2
 kind: HorizontalPodAutoscaler
@@ -16,12 +17,11 @@ spec:
   metrics:
     - type: External
       external:
-        metric: {name: hooks_push_due_deliveries}
-        # Due deliveries per worker. With 256 slots and receivers that respond in 100 ms, a worker sends 2,000 per
-        # second.
-        target: {type: AverageValue, averageValue: "1000"}
+        metric: {name: hooks_push_claimable_deliveries}
+        # Per worker. One that keeps up claims every 20 ms, and leaves fewer than this at 2,000 events per second.
+        target: {type: AverageValue, averageValue: "50"}
   behavior:
-    # More workers do not help if the backlog comes from a failed receiver. Scale up slowly, and down more slowly.
+    # The number varies from one moment to the next. Scale up slowly, and down more slowly.
     scaleUp:
       stabilizationWindowSeconds: 60
       policies: [{type: Pods, value: 2, periodSeconds: 60}]

@@ -1,11 +1,16 @@
 //! The metrics of the worker.
 
 use hooks_api::Outcome;
-use prometheus_client::encoding::{EncodeLabelSet, LabelSetEncoder};
+use parking_lot::Mutex;
+use prometheus_client::encoding::{
+    EncodeLabelSet, EncodeLabelValue, EncodeMetric, LabelSetEncoder, LabelValueEncoder, MetricEncoder,
+};
+use prometheus_client::metrics::MetricType;
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::metrics::histogram::{Histogram, exponential_buckets};
+use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 
 /// The label `outcome`.
@@ -28,24 +33,77 @@ impl EncodeLabelSet for Label {
 /// The label `subscription`: its name.
 #[derive(Debug, Default, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
 pub struct SubscriptionLabel {
-    subscription: String,
+    pub subscription: Name,
+}
+
+/// The labels of a subscription that is lagging.
+#[derive(Debug, Default, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
+pub struct LaggingLabels {
+    pub subscription: Name,
+    pub limited_by: &'static str,
+}
+
+/// A name that a user has chosen. The encoder escapes nothing, so one quote would make all metrics unreadable.
+#[derive(Debug, Default, Clone, PartialEq, Eq, Hash)]
+pub struct Name(String);
+
+impl From<String> for Name {
+    fn from(name: String) -> Self {
+        Self(name.replace('\\', r"\\").replace('"', r#"\""#).replace('\n', r"\n"))
+    }
+}
+
+impl EncodeLabelValue for Name {
+    fn encode(&self, encoder: &mut LabelValueEncoder<'_>) -> std::fmt::Result {
+        EncodeLabelValue::encode(&self.0, encoder)
+    }
+}
+
+/// A gauge that has no sample while its value is unknown.
+#[derive(Debug, Default, Clone)]
+pub struct Measured(Arc<Mutex<Option<i64>>>);
+
+impl Measured {
+    pub fn set(&self, value: Option<i64>) {
+        *self.0.lock() = value;
+    }
+}
+
+impl EncodeMetric for Measured {
+    fn encode(&self, mut encoder: MetricEncoder<'_>) -> std::fmt::Result {
+        self.0.lock().map_or(Ok(()), |value| encoder.encode_gauge(&value))
+    }
+
+    fn metric_type(&self) -> MetricType {
+        MetricType::Gauge
+    }
+}
+
+impl hooks_core::admin::Sample for Measured {
+    fn add_sample(&self) {
+        self.set(Some(0));
+    }
 }
 
 hooks_core::metrics! {
     /// Cheap to clone.
     Metrics in "hooks_push" {
-        "Deliveries of active subscriptions that are pending or processing"
-        open_deliveries: Gauge;
-        "Open deliveries that are due"
-        due_deliveries: Gauge;
-        "Seconds since the oldest due delivery became due"
-        oldest_due_seconds: Gauge<f64, AtomicU64>;
+        "Events that active subscriptions still have to get: the sum of their lag"
+        pending_events: Measured;
+        "Deliveries that could start now and wait only for a worker. Scale the workers by this"
+        claimable_deliveries: Measured;
+        "Events that an active subscription still has to get, at most; the 100 with the worst lag"
+        lag_events: Family<SubscriptionLabel, Gauge>;
+        "The age of the oldest of these events"
+        lag_seconds: Family<SubscriptionLabel, Gauge>;
+        "1 while a subscription is lagging"
+        lagging: Family<LaggingLabels, Gauge>;
         "Seconds for which every try of a subscription has failed; the 100 that have failed longest"
         failing_seconds: Family<SubscriptionLabel, Gauge<f64, AtomicU64>>;
         "Unix time of the last complete run of maintenance, in any process; 0 if none is known"
-        maintenance_completed_timestamp_seconds: Gauge;
+        maintenance_completed_timestamp_seconds: Measured;
         "Unix time after which maintenance is late; 0 if no complete run is known"
-        maintenance_deadline_timestamp_seconds: Gauge;
+        maintenance_deadline_timestamp_seconds: Measured;
         "Deliveries that this worker holds"
         in_flight: Gauge;
         "Deliveries claimed"
@@ -95,7 +153,7 @@ fn every_outcome() -> Family<Label, Counter> {
 impl Metrics {
     /// Counts events that the filter of a subscription excluded.
     pub fn filtered_out(&self, subscription: &str, events: u64) {
-        let label = SubscriptionLabel { subscription: subscription.to_owned() };
+        let label = SubscriptionLabel { subscription: subscription.to_owned().into() };
         self.filtered_out.get_or_create(&label).inc_by(events);
     }
 
@@ -103,7 +161,9 @@ impl Metrics {
     pub fn set_failing(&self, failing: Vec<(String, f64)>) {
         self.failing_seconds.clear();
         for (subscription, seconds) in failing {
-            self.failing_seconds.get_or_create(&SubscriptionLabel { subscription }).set(seconds);
+            self.failing_seconds
+                .get_or_create(&SubscriptionLabel { subscription: subscription.into() })
+                .set(seconds);
         }
     }
 

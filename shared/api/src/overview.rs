@@ -122,8 +122,8 @@ pub struct Overview {
     pub events_per_minute: Option<f64>,
     /// Pending deliveries of all push subscriptions, including events without a delivery yet. Only for administrators.
     pub pending: Option<i64>,
-    /// Seconds for which the oldest due delivery has been waiting.
-    pub oldest_due_seconds: Option<f64>,
+    /// Seconds since the oldest event arrived that an active subscription still has to get.
+    pub lag_seconds: Option<f64>,
     /// Number of failed deliveries; 10001 means more than 10,000. Only for administrators.
     pub failed: Option<i64>,
     /// The running and recently running processes. Only for administrators.
@@ -137,8 +137,8 @@ pub struct Overview {
     pub ingest_rate: Vec<Point>,
     /// Pending deliveries over time.
     pub pending_series: Vec<Point>,
-    /// Seconds for which the oldest due delivery was waiting.
-    pub oldest_due_series: Vec<Point>,
+    /// The age of the oldest pending event over time, in seconds.
+    pub lag_series: Vec<Point>,
     /// Recorded rejected requests per minute. Only for administrators.
     pub rejected_series: Vec<Point>,
     /// Running push-workers. Only for administrators.

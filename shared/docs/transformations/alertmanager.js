@@ -1,7 +1,7 @@
 // Turns the events of `hooks.system` into alerts for Alertmanager's /api/v2/alerts.
 // Subscribe with --ordered, so that the end of an incident never arrives before its start.
 
-const INCIDENTS = ["subscription.failing", "source.rejecting", "source.silent", "outbox.stalled"];
+const INCIDENTS = ["subscription.failing", "subscription.lagging", "source.rejecting", "source.silent", "outbox.stalled"];
 const HOUR = 60 * 60 * 1000;
 
 function handler(webhook) {
@@ -9,6 +9,7 @@ function handler(webhook) {
   // The type of the incident that this event ends, if any.
   const ended = {
     "subscription.recovered": "subscription.failing",
+    "subscription.caught_up": "subscription.lagging",
     "source.recovered": data?.after,
     "outbox.recovered": "outbox.stalled",
   }[type];

@@ -54,8 +54,13 @@ pub async fn alerts_and_dashboard_use_existing_metrics() {
     let mut stream = Stream::open(stack.subscribe(), "/subscribe/demo", &token).await;
     load::send(stack.ingest(), "counted", 3, 1).await;
     stream.collect_until(3, 20 * SECOND).await;
-    let rare =
-        ["hooks_subscribe_cuts_total", "hooks_ingest_outbox_oldest_seconds", "hooks_push_failing_seconds"];
+    let rare = [
+        "hooks_subscribe_cuts_total",
+        "hooks_ingest_outbox_oldest_seconds",
+        "hooks_push_failing_seconds",
+        "hooks_push_lag_seconds",
+        "hooks_push_lagging",
+    ];
     let mut shown = String::new();
     for (service, port) in [("ingest", 9080), ("subscribe", 9081), ("inspector", 9082), ("push-worker", 9083)]
     {

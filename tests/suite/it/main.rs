@@ -16,6 +16,7 @@ mod kit_process;
 mod kit_proxy;
 mod kit_receiver;
 mod kit_sse;
+mod lag;
 mod leaks;
 mod links;
 mod maintenance;

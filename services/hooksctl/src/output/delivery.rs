@@ -1,11 +1,16 @@
 //! Puts a delivery into words: its name, its state and the result of an attempt.
 
 use super::{Mark, Paint, is_unicode, printable};
-use hooks_api::push::{Attempt, Delivery, LastOutcome, SubscriptionTest};
+use hooks_api::push::{Attempt, Delivery, Lag, LastOutcome, SubscriptionTest};
 use hooks_api::{DeliveryState, ErrorKind, SubscriptionState};
 use hooks_core::dev::COMPOSE_HOST;
 use reqwest::StatusCode;
 use std::fmt;
+
+/// How many events wait: `1204`, or `at most 1204`.
+pub fn pending(lag: &Lag) -> String {
+    format!("{}{}", lag.qualifier(), lag.events)
+}
 
 /// Most development servers listen on localhost by default, where a container on Linux cannot reach them.
 const LISTEN_FOR_CONTAINERS: &str = " On Linux, the receiver must listen on 0.0.0.0, not only on localhost.";

@@ -1,7 +1,7 @@
 //! Explains the status of a push subscription.
 
 use super::store::status::Activity;
-use crate::ui::phrases::{backing_off, counted, duration, grouped, status_text};
+use crate::ui::phrases::{self, backing_off, counted, duration, grouped, status_text};
 use hooks_api::SubscriptionState;
 use hooks_api::push::{DISABLED_BY_WORKER, describe_state_reason};
 use hooks_api::push::{Subscription, window};
@@ -46,10 +46,7 @@ pub fn status_message(
     let pending = subscription.pending();
     let backlog = match pending {
         0 => String::new(),
-        n => format!(
-            " {} pending.",
-            if n == 1 { "1 delivery is".to_owned() } else { format!("{} deliveries are", grouped(n)) }
-        ),
+        _ => format!(" {}.", phrases::pending(&subscription.lag)),
     };
     let stopped = match subscription.state {
         SubscriptionState::Active => None,
@@ -77,6 +74,11 @@ pub fn status_message(
     if workers == 0 {
         let cause = failing.map(|words| words + " ").unwrap_or_default();
         return format!("{cause}No push-worker is running.{backlog}");
+    }
+    if let Some(cause) = subscription.lag.limited_by {
+        let waiting = phrases::pending_since(&subscription.lag);
+        let more = failing.as_deref().unwrap_or(cause.advice());
+        return format!("Lagging, because {}. {waiting} {more}", cause.reason());
     }
     if subscription.open == 0 && subscription.settings.r#where.is_some() {
         return format!("Applying its filter to {}.", counted(subscription.behind, "event"));
@@ -119,8 +121,13 @@ pub fn status_message(
 mod tests {
     use super::*;
     use hooks_api::WindowReason;
+    use hooks_api::push::Lag;
     use hooks_api::push::settings::Settings;
     use time::Duration;
+
+    fn lag(events: i64) -> Lag {
+        Lag { events, ..Lag::default() }
+    }
 
     fn example() -> Subscription {
         let at = OffsetDateTime::UNIX_EPOCH.into();
@@ -141,6 +148,7 @@ mod tests {
             cursor: 1,
             behind: 0,
             open: 3,
+            lag: lag(3),
             failed: 0,
             consecutive_failures: 0,
             window: 2,
@@ -161,8 +169,11 @@ mod tests {
             |subscription: &Subscription, activity: &Activity| status_message(subscription, activity, 1, now);
         let subscription = example();
         assert_eq!(message(&subscription, &idle), "Sending, 0 requests in progress.");
-        assert_eq!(message(&Subscription { open: 0, ..subscription.clone() }, &idle), "Up to date.");
-        let failed = Subscription { open: 0, failed: 2, ..subscription.clone() };
+        assert_eq!(
+            message(&Subscription { open: 0, lag: lag(0), ..subscription.clone() }, &idle),
+            "Up to date."
+        );
+        let failed = Subscription { open: 0, lag: lag(0), failed: 2, ..subscription.clone() };
         assert_eq!(message(&failed, &idle), "2 deliveries failed. All others are up to date.");
         let paused = Subscription {
             state: SubscriptionState::Paused,
@@ -175,6 +186,7 @@ mod tests {
             state_by: Some("push-worker".into()),
             state_reason: Some("gone".into()),
             open: 0,
+            lag: lag(0),
             ..subscription.clone()
         };
         assert_eq!(message(&gone, &idle), "Disabled: the receiver responded with 410 Gone.");
@@ -213,9 +225,9 @@ mod tests {
         );
         assert!(message(&ordered, &later).ends_with("to keep the order."));
         let filtered = with(Settings { r#where: Some("type=push".into()), ..subscription.settings.clone() });
-        let caught_up = Subscription { open: 0, ..filtered };
+        let caught_up = Subscription { open: 0, lag: lag(0), ..filtered };
         assert!(message(&caught_up, &idle).starts_with("Up to date. Waiting for events"));
-        let behind = Subscription { behind: 1_500, ..caught_up };
+        let behind = Subscription { behind: 1_500, lag: lag(1_500), ..caught_up };
         assert_eq!(message(&behind, &idle), "Applying its filter to 1,500 events.");
         let slow = with(Settings { rate: Some(1.0), ..subscription.settings.clone() });
         assert_eq!(message(&slow, &Activity { capacity: 0, ..idle.clone() }), "Sending at the rate limit.");

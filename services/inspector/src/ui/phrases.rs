@@ -1,5 +1,6 @@
 //! Parts of sentences for users: durations, counts, reasons.
 
+use hooks_api::push::Lag;
 use hooks_api::{SignatureRenewal, WindowReason};
 /// Formats a duration.
 pub fn duration(seconds: f64) -> String {
@@ -35,6 +36,24 @@ pub fn counted(n: impl Into<i64>, noun: &str) -> String {
         Some(stem) => format!("{} {stem}ies", grouped(n)),
         None => format!("{} {noun}s", grouped(n)),
     }
+}
+
+/// `1,204`, or `at most 1,204`.
+pub fn pending_count(lag: &Lag) -> String {
+    format!("{}{}", lag.qualifier(), grouped(lag.events))
+}
+
+/// The start of a sentence: `3 deliveries are pending`.
+pub fn pending(lag: &Lag) -> String {
+    let at_most = if lag.is_upper_bound { "At most " } else { "" };
+    let are = if lag.events == 1 { "is" } else { "are" };
+    format!("{at_most}{} {are} pending", counted(lag.events, "delivery"))
+}
+
+/// `3 deliveries are pending, the longest for 6 h.`
+pub fn pending_since(lag: &Lag) -> String {
+    let longest = lag.oldest_seconds.map(|seconds| format!(", the longest for {}", duration(seconds)));
+    format!("{}{}.", pending(lag), longest.unwrap_or_default())
 }
 
 /// The status of a subscription while its window pauses.

@@ -1,7 +1,8 @@
-//! Updates the readiness condition `protocol` (L12) and the metrics about pending deliveries and maintenance.
+//! Updates the readiness condition `protocol` (L12) and the metrics about lag and maintenance. A metric that
+//! cannot be measured disappears, because its old value would look healthy.
 
-use crate::metrics::Metrics;
-use crate::store;
+use crate::metrics::{LaggingLabels, Metrics, SubscriptionLabel};
+use crate::store::{self, Lag, LastMaintenance};
 use hooks_core::admin::Readiness;
 use hooks_core::db::{self, Pool};
 use std::time::Duration;
@@ -12,6 +13,11 @@ use tokio_util::sync::CancellationToken;
 pub async fn run(pool: Pool, ours: i32, metrics: Metrics, readiness: Readiness, shutdown: CancellationToken) {
     loop {
         let known = update(&pool, ours, &metrics, &readiness).await;
+        if !known {
+            set_lag(&metrics, None);
+            set_maintenance(&metrics, None);
+            metrics.set_failing(Vec::new());
+        }
         let pause = Duration::from_secs(if known { 10 } else { 1 });
         tokio::select! {
             () = sleep(pause) => {}
@@ -33,17 +39,34 @@ async fn update(pool: &Pool, ours: i32, metrics: &Metrics, readiness: &Readiness
             return false;
         }
     }
-    if let Ok(depth) = store::depth(&connection).await {
-        metrics.open_deliveries.set(depth.open);
-        metrics.due_deliveries.set(depth.due);
-        metrics.oldest_due_seconds.set(depth.oldest);
-    }
-    if let Ok(last) = store::last_maintenance(&connection).await {
-        metrics.maintenance_completed_timestamp_seconds.set(last.completed_at);
-        metrics.maintenance_deadline_timestamp_seconds.set(last.late_at);
-    }
-    if let Ok(failing) = store::failing_longest(&connection).await {
-        metrics.set_failing(failing);
-    }
+    set_lag(metrics, store::lag(&connection).await.inspect_err(warn).ok().as_deref());
+    set_maintenance(metrics, store::last_maintenance(&connection).await.inspect_err(warn).ok());
+    metrics.set_failing(store::failing_longest(&connection).await.inspect_err(warn).unwrap_or_default());
     true
+}
+
+fn warn(error: &tokio_postgres::Error) {
+    log::warn!("cannot measure some metrics: {}", db::describe(error));
+}
+
+fn set_lag(metrics: &Metrics, worst: Option<&[Lag]>) {
+    metrics.pending_events.set(worst.map(|worst| worst.first().map_or(0, |lag| lag.all_events)));
+    metrics.claimable_deliveries.set(worst.map(|worst| worst.first().map_or(0, |lag| lag.all_claimable)));
+    metrics.lag_events.clear();
+    metrics.lag_seconds.clear();
+    metrics.lagging.clear();
+    for lag in worst.unwrap_or_default() {
+        let label = SubscriptionLabel { subscription: lag.name.clone().into() };
+        metrics.lag_events.get_or_create(&label).set(lag.events);
+        metrics.lag_seconds.get_or_create(&label).set(lag.seconds);
+        if let Some(cause) = lag.limited_by {
+            let labels = LaggingLabels { subscription: label.subscription, limited_by: cause.as_str() };
+            metrics.lagging.get_or_create(&labels).set(1);
+        }
+    }
+}
+
+fn set_maintenance(metrics: &Metrics, last: Option<LastMaintenance>) {
+    metrics.maintenance_completed_timestamp_seconds.set(last.map(|last| last.completed_at));
+    metrics.maintenance_deadline_timestamp_seconds.set(last.map(|last| last.late_at));
 }

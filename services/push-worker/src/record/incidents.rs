@@ -31,11 +31,11 @@ pub async fn run(pool: Pool, config: LiveConfig, new_incidents: Arc<Notify>, shu
 /// Returns false if there is nothing to report.
 async fn report_next(pool: &Pool, config: &LiveConfig) -> Result<bool, StoreError> {
     let connection = pool.get().await?;
-    let Some(reported) = store::report_incident(&connection, config.current().public_url.as_deref()).await?
-    else {
+    let reported = store::report_incidents(&connection, config.current().public_url.as_deref()).await?;
+    if reported.is_empty() {
         return Ok(false);
-    };
-    log::warn!("reported on {SYSTEM_SOURCE}: {reported}");
+    }
+    reported.iter().for_each(|event| log::warn!("reported on {SYSTEM_SOURCE}: {event}"));
     notify_once(&connection, SYSTEM_SOURCE).await;
     Ok(true)
 }

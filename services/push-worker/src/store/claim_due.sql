@@ -8,14 +8,13 @@
 with capacity as materialized (
     select a.subscription_id, r.in_flight, r.capacity_for_new,
         greatest(0, least(a.quota, r.capacity, a.size - r.in_flight)) as capacity,
-        -- An ordered subscription sends only its oldest open delivery. `+ 0` avoids the index of all deliveries.
-        case when r.ordered then (
-            select min(d.sequence + 0) from hooks_relay.deliveries d
-            where d.subscription_id = a.subscription_id and d.state in ('pending', 'processing')) end as only_sequence,
+        a.size, head.id as only_id, coalesce(head.due, '-infinity') as due_from,
+        least(head.due, statement_timestamp()) as due_until,
         case when not r.ordered and r.capacity_for_new is distinct from 0 and (a.has_more or exists (
             select from hooks_relay.deliveries d
             where d.subscription_id = a.subscription_id and d.state = 'pending' and d.cycle_attempts + d.unsent = 0
-                and d.next_attempt_at <= statement_timestamp()))
+                and d.next_attempt_at <= statement_timestamp()
+            order by d.next_attempt_at offset 0))
         then greatest(0, least(a.size, r.window_size) / 2 - r.retrying) end as capacity_for_retries
     from unnest($2::text[], $3::int[], $4::int[], $5::bool[]) as a (subscription_id, quota, size, has_more)
     cross join lateral (
@@ -23,10 +22,15 @@ with capacity as materialized (
         from hooks_relay.subscription_capacity
         where subscription_id = a.subscription_id offset 0
     ) r
+    -- An ordered subscription sends only its oldest open delivery. The due time finds it in the indexes.
+    left join lateral (
+        select id, coalesce(claim_expires_at, next_attempt_at) as due
+        from hooks_relay.oldest_open_delivery(a.subscription_id) where r.ordered offset 0
+    ) head on true
     where exists (select from hooks_relay.claim_protocol where version <= $1)
 ),
 due as materialized (
-    select r.subscription_id, r.in_flight, retries.ids || new.ids as ids, cardinality(new.ids) > 0 as has_new
+    select r.subscription_id, r.in_flight, r.size, retries.ids || new.ids as ids, cardinality(new.ids) > 0 as has_new
     from capacity r
     cross join lateral (
         select array(
@@ -34,8 +38,8 @@ due as materialized (
                 select d.id, d.state, d.cycle_attempts + d.unsent as spent
                 from hooks_relay.deliveries d
                 where d.subscription_id = r.subscription_id and d.state in ('pending', 'processing') and d.lost_claims = 0
-                    and coalesce(d.claim_expires_at, d.next_attempt_at) <= statement_timestamp()
-                    and (r.only_sequence is null or d.sequence = r.only_sequence)
+                    and coalesce(d.claim_expires_at, d.next_attempt_at) between r.due_from and r.due_until
+                    and (r.only_id is null or d.id = r.only_id)
                 order by coalesce(d.claim_expires_at, d.next_attempt_at)
                 -- Retries wait for new deliveries that were due much earlier, unless those are held back.
                 limit r.capacity + case when r.capacity_for_new is null then 20 else 1000 end
@@ -54,8 +58,8 @@ due as materialized (
         select array(
             select d.id from hooks_relay.deliveries d
             where d.subscription_id = r.subscription_id and d.state = 'pending' and d.cycle_attempts + d.unsent = 0
-                and d.next_attempt_at <= statement_timestamp()
-                and (r.only_sequence is null or d.sequence = r.only_sequence)
+                and d.next_attempt_at between r.due_from and r.due_until
+                and (r.only_id is null or d.id = r.only_id)
             order by d.next_attempt_at
             limit least(r.capacity - cardinality(retries.ids), r.capacity_for_new)
             for update skip locked) as ids
@@ -79,10 +83,11 @@ served as (
     update hooks_relay.subscription_cursors c
     set last_claimed_at = clock_timestamp(), rate_at = clock_timestamp(),
         last_new_at = case when t.has_new then clock_timestamp() else c.last_new_at end,
+        window_full_at = case when t.in_flight + cardinality(t.ids) >= t.size then now() else c.window_full_at end,
         rate_left = coalesce((
-            select least(greatest(s.rate, 1), 100000, c.rate_left + extract(epoch from clock_timestamp() - c.rate_at)::float8 * s.rate)
+            select hooks_relay.rate_allowance(s.rate, c.rate_left, c.rate_at)
             from hooks_relay.push_subscriptions s
-            where s.id = c.subscription_id and s.rate is not null) - cardinality(t.ids), c.rate_left)
+            where s.id = c.subscription_id) - cardinality(t.ids), c.rate_left)
     from due t
     where c.subscription_id = t.subscription_id and cardinality(t.ids) > 0
 )

@@ -13,12 +13,12 @@
 -- All leases of a transaction end at the same time, so that they share one entry of `deliveries_due`, and claims skip few dead
 -- ones. No step searches the rows of another, because that would grow with the square of the number of subscriptions.
 with found as materialized (
-    select a.subscription_id, r.source, r.cursor, r.in_flight, r.capacity, e.sequences, e.times
+    select a.subscription_id, a.size, r.source, r.cursor, r.in_flight, r.capacity, e.sequences, e.times
     from unnest($2::text[], $3::int[], $4::int[], $5::bool[]) as a (subscription_id, quota, size, has_due)
     cross join lateral (
         select r.source, r.cursor, r.in_flight,
             greatest(0, least(r.capacity, a.size - r.in_flight, r.capacity_for_new, case when r.ordered
-                then 1 - r.open end,
+                then 1 - (select count(*) from hooks_relay.oldest_open_delivery(a.subscription_id)) end,
                 a.quota - case when a.has_due then (
                     select count(*) from hooks_relay.deliveries d
                     where d.subscription_id = a.subscription_id and d.state in ('pending', 'processing')
@@ -63,9 +63,10 @@ moved as (
              where d.source = f.source and d.day > $10::date and d.first_sequence > f.cursor),
             (select h.last_sequence from hooks_relay.source_heads h where h.source = f.source))),
         last_claimed_at = clock_timestamp(), last_new_at = clock_timestamp(), rate_at = clock_timestamp(),
+        window_full_at = case when f.in_flight + cardinality(f.sequences) >= f.size then now() else c.window_full_at end,
         rate_left = coalesce((
-            select least(greatest(s.rate, 1), 100000, c.rate_left + extract(epoch from clock_timestamp() - c.rate_at)::float8 * s.rate)
-            from hooks_relay.push_subscriptions s where s.id = c.subscription_id and s.rate is not null)
+            select hooks_relay.rate_allowance(s.rate, c.rate_left, c.rate_at)
+            from hooks_relay.push_subscriptions s where s.id = c.subscription_id)
             - coalesce(cardinality(f.sequences), 0), c.rate_left)
     from found f
     where c.subscription_id = f.subscription_id

@@ -6,7 +6,7 @@ select c.subscription_id, c.source, c.cursor, c.filter_id, h.last_sequence as ne
     c.subscription_id = any($3::text[]) and exists (
         select from hooks_relay.deliveries d
         where d.subscription_id = c.subscription_id and d.state = 'pending' and d.cycle_attempts + d.unsent = 0
-        offset 500) as is_full
+        order by d.next_attempt_at offset 500) as is_full
 from hooks_relay.subscription_cursors c
 join hooks_relay.source_heads h on h.source = c.source
 where c.filter_id is not null and c.state = 'active' and c.cursor < h.last_sequence

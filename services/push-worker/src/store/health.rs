@@ -1,6 +1,6 @@
 //! The health and the windows of receivers, and the incidents that follow from it.
 
-use super::{DISABLE, Error, FAILING, LOCK_CURSORS, REPORT_INCIDENT, SAVE_WINDOWS, UPDATE_HEALTH};
+use super::{DISABLE, Error, FAILING, LOCK_CURSORS, REPORT_INCIDENTS, SAVE_WINDOWS, UPDATE_HEALTH};
 use crate::work::window::WindowChange;
 use hooks_api::SubscriptionId;
 use hooks_core::db::{Connection, transaction};
@@ -85,11 +85,14 @@ pub async fn failing_longest(connection: &Connection) -> Result<Vec<(String, f64
     Ok(connection.rows(FAILING, &[]).await?.iter().map(|row| (row.get("name"), row.get("seconds"))).collect())
 }
 
-/// Opens or closes one incident. Returns the type and the subject of its event, or None if there is none.
-pub async fn report_incident(
+/// Opens or closes some incidents. Returns the type and the subject of each event.
+pub async fn report_incidents(
     connection: &Connection,
     public_url: Option<&str>,
-) -> Result<Option<String>, Error> {
-    let event_id = ids::event_id(time::OffsetDateTime::now_utc());
-    Ok(connection.row(REPORT_INCIDENT, &[&event_id, &public_url]).await?.and_then(|row| row.get("reported")))
+) -> Result<Vec<String>, Error> {
+    /// Each call looks at all subscriptions, and other system events wait for it.
+    const BATCH: usize = 50;
+    let event_ids: Vec<_> = (0..BATCH).map(|_| ids::event_id(time::OffsetDateTime::now_utc())).collect();
+    let rows = connection.rows(REPORT_INCIDENTS, &[&event_ids, &public_url]).await?;
+    Ok(rows.iter().map(|row| row.get("reported")).collect())
 }

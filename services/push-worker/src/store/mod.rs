@@ -19,11 +19,12 @@ pub use filters::{
     Candidate, Page, PageLimit, Passed, Passing, Waiting, filtered, filters, has_filters, next_events,
     pass_events,
 };
-pub use health::{Health, LastFailure, failing_longest, report_incident, save_windows, update_health};
+pub use health::{Health, LastFailure, failing_longest, report_incidents, save_windows, update_health};
 pub use results::{Recorded, Row, record};
 pub use test_requests::{FinishedTest, Test, finish_test, postpone_test, start_tests};
 
 use hooks_api::SubscriptionId;
+use hooks_api::push::LagCause;
 use hooks_core::db::{Connection, DaySql, FromRow, transaction};
 use hooks_core::ids;
 
@@ -93,7 +94,7 @@ hooks_core::statements! {
     FAILING =
         "select name, extract(epoch from now() - failing_since)::float8 as seconds
          from hooks_relay.failing_subscriptions order by failing_since limit 100";
-    REPORT_INCIDENT = "select hooks_relay.report_incident($1, $2) as reported";
+    REPORT_INCIDENTS = "select hooks_relay.report_incidents($1, $2) as reported";
     START_TESTS = include_str!("start_tests.sql");
     POSTPONE_TEST = "update hooks_relay.subscription_tests set started_at = null where id = $1";
     FINISH_TEST =
@@ -106,7 +107,7 @@ hooks_core::statements! {
         "select coalesce(extract(epoch from max(completed_at)), 0)::bigint as completed_at,
              coalesce(extract(epoch from max(late_at)), 0)::bigint as late_at
          from hooks_relay.last_maintenance";
-    DEPTH = include_str!("depth.sql");
+    LAG = include_str!("lag.sql");
     /// Stores an event about a subscription on `hooks.system`. Within a minute of the last one, only counts it.
     ANNOUNCE = "select hooks_relay.append_system_event($1, $2, $3, $4, $5, $6) as number";
     /// Finds counted events that may be stored now.
@@ -138,17 +139,23 @@ pub async fn protocol(connection: &Connection) -> Result<i32, Error> {
     Ok(connection.row(PROTOCOL, &[]).await?.map_or(0, |row| row.get("version")))
 }
 
-/// The open deliveries of active subscriptions.
-#[derive(Debug, Clone, Copy, PartialEq, FromRow)]
-pub struct Depth {
-    pub open: i64,
-    pub due: i64,
-    /// Seconds since the oldest one became due.
-    pub oldest: f64,
+/// The lag of an active subscription.
+#[derive(Debug, Clone, FromRow)]
+pub struct Lag {
+    pub name: String,
+    pub events: i64,
+    /// The age of the oldest event.
+    pub seconds: i64,
+    /// Set if it is lagging.
+    pub limited_by: Option<LagCause>,
+    /// The events of all active subscriptions, and how many of them wait only for a worker.
+    pub all_events: i64,
+    pub all_claimable: i64,
 }
 
-pub async fn depth(connection: &Connection) -> Result<Depth, Error> {
-    connection.one(DEPTH, &[]).await
+/// The 100 subscriptions with the worst lag.
+pub async fn lag(connection: &Connection) -> Result<Vec<Lag>, Error> {
+    connection.list(LAG, &[]).await
 }
 
 /// The last complete run of maintenance, in Unix time. Both are 0 if there was none.

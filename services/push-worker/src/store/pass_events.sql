@@ -30,7 +30,7 @@ capacity as materialized (
         select count(*) from (
             select from hooks_relay.deliveries d
             where d.subscription_id = s.subscription_id and d.state = 'pending' and d.cycle_attempts + d.unsent = 0
-            limit 1000) o) as capacity
+            order by d.next_attempt_at limit 1000) o) as capacity
     from (select distinct subscription_id from matching) s
 ),
 created as (

@@ -14,11 +14,7 @@ with lost as materialized (
             and d.state = 'processing'
             and d.lost_claims > 0
             and d.claim_expires_at <= statement_timestamp()
-            and (not r.ordered or not exists (
-                select from hooks_relay.deliveries e
-                where e.subscription_id = d.subscription_id
-                    and e.state in ('pending', 'processing')
-                    and e.sequence < d.sequence))
+            and (not r.ordered or d.id = (select id from hooks_relay.oldest_open_delivery(a.subscription_id)))
         order by d.claim_expires_at
         limit 1
         for update skip locked
@@ -45,8 +41,7 @@ taken as (
 served as (
     update hooks_relay.subscription_cursors c
     set last_claimed_at = clock_timestamp(), rate_at = clock_timestamp(),
-        rate_left = case when s.rate is null then c.rate_left else least(greatest(s.rate, 1), 100000,
-            c.rate_left + extract(epoch from clock_timestamp() - c.rate_at)::float8 * s.rate) - 1 end
+        rate_left = coalesce(hooks_relay.rate_allowance(s.rate, c.rate_left, c.rate_at) - 1, c.rate_left)
     from taken t
     join hooks_relay.push_subscriptions s on s.id = t.subscription_id
     where c.subscription_id = t.subscription_id and not t.failed

@@ -18,6 +18,7 @@ updated as (
         failing_since = case when j.failures > 0
             then coalesce(case when not j.succeeded then c.failing_since end, clock_timestamp()) end,
         last_failure_at = case when j.failures > 0 then clock_timestamp() end, last_status = j.status, last_error = j.error,
+        outage_ended_at = case when j.recovered then statement_timestamp() else c.outage_ended_at end,
         recovered_at = case when j.succeeded then statement_timestamp() else c.recovered_at end
     from assessed j
     where c.subscription_id = j.id

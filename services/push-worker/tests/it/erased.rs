@@ -32,7 +32,7 @@ async fn er1_erased_events_leave_the_backlog_and_get_no_delivery() {
     for sequence in [1, 3, 5] {
         erase(&rig, sequence).await;
     }
-    assert_eq!(count(&rig, "select max(behind) from subscription_backlog").await, 2);
+    assert_eq!(count(&rig, "select max(behind) from subscription_lag()").await, 2);
     let _worker = rig.worker("").await;
     delivered(&rig, 4).await;
     let passed = "select count(*) from subscription_cursors where cursor = 5 and state = 'active'";

@@ -182,5 +182,8 @@ async fn plan_for_an_empty_table_does_not_read_finished_deliveries() {
         _ => None,
     });
     let scans: Vec<&str> = lines.filter(|line| line.contains(" on deliveries")).collect();
-    assert!(scans.len() == 3 && scans.iter().all(|scan| scan.contains("deliveries_due")), "{scans:?}");
+    assert!(
+        scans.len() == 2 && scans[0].contains("deliveries_processing") && scans[1].contains("deliveries_due"),
+        "{scans:?}"
+    );
 }

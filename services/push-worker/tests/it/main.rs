@@ -7,6 +7,7 @@ mod erased;
 mod fencing;
 mod filters;
 mod growth;
+mod lag;
 mod ledger;
 mod maintenance;
 mod maintenance_of_push;

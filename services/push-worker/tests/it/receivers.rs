@@ -62,8 +62,8 @@ async fn rate_limit_holds_across_workers() {
     rig.subscribe_with(new).await;
     rig.many_events(100).await;
     let (first, second) = (rig.connection().await, rig.connection().await);
-    // A burst is at most the limit of one second.
-    for (idle, saved) in [(0.6, 2.4_f64), (3600.0, 4.0)] {
+    // A burst is at most the limit of one second, also after the clock was set back.
+    for (idle, saved) in [(0.6, 2.4_f64), (3600.0, 4.0), (-3600.0, 4.0)] {
         let began = std::time::Instant::now();
         let set = "update subscription_cursors set rate_left = 0, rate_at = clock_timestamp() - make_interval(secs => $1)";
         rig.db.execute(set, &[&idle]).await;
@@ -159,7 +159,7 @@ async fn delivery_is_counted_in_the_metrics() {
         let page = hooks_testkit::http::exchange(worker.0.skeleton.admin_address, &get).await.text();
         let wanted = ["hooks_push_claims_total 1", "hooks_push_attempts_total{outcome=\"succeeded\"} 1"];
         let told =
-            wanted.iter().all(|line| page.contains(line)) && page.contains("hooks_push_oldest_due_seconds");
+            wanted.iter().all(|line| page.contains(line)) && page.contains("\nhooks_push_pending_events ");
         if told { Ok(()) } else { Err(page) }
     })
     .await;

@@ -3,6 +3,7 @@
 mod changes;
 mod deliveries;
 pub mod encrypted;
+mod lag;
 mod preview;
 mod retry;
 mod script_preview;
@@ -12,6 +13,7 @@ pub mod window;
 
 pub use changes::{CreateSubscriptionRequest, SettingsChange};
 pub use deliveries::*;
+pub use lag::{Lag, LagCause};
 pub use preview::*;
 pub use retry::RetrySchedule;
 pub use script_preview::*;

@@ -1,8 +1,8 @@
 //! Push subscriptions, their status and their tests.
 
-use super::ResponseText;
 use super::encrypted::EncryptedSetting;
 use super::settings::{Settings, StoredSettings};
+use super::{Lag, ResponseText};
 use crate::text::text_enum;
 use crate::{DeliveryId, ErrorKind, Outcome, SubscriptionId, SubscriptionState, Timestamp, WindowReason};
 use postgres_from_row::FromRow;
@@ -49,8 +49,10 @@ pub struct Subscription {
     /// Events after `cursor`. They have no delivery yet. With a filter, 0 while push-workers apply it to new events at
     /// once.
     pub behind: i64,
-    /// Deliveries that are pending or being sent; 1001 means more than 1000.
+    /// Deliveries that are pending or being sent; 10001 means more than 10,000.
     pub open: i64,
+    #[from_row(flatten)]
+    pub lag: Lag,
     /// Failed deliveries; 1001 means more than 1000.
     pub failed: i64,
     /// Failed tries in a row.
@@ -75,7 +77,7 @@ pub struct Subscription {
 impl Subscription {
     /// The events that wait to be sent, with or without a delivery.
     pub fn pending(&self) -> i64 {
-        self.behind + self.open
+        self.lag.events
     }
 }
 
@@ -118,8 +120,8 @@ pub struct SubscriptionStatus {
     pub in_flight: i32,
     /// When the next pending delivery is due.
     pub next_due: Option<Timestamp>,
-    /// Seconds for which the oldest due delivery has been waiting.
-    pub oldest_due_seconds: Option<f64>,
+    /// Seconds since the oldest pending event arrived.
+    pub lag_seconds: Option<f64>,
     /// Attempts of the newest 200 deliveries.
     pub attempts: i64,
     /// Number of these attempts that succeeded.

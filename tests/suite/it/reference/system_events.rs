@@ -21,15 +21,29 @@ const EVENTS: &[SystemEvent] = &[
         kind: "subscription.failing",
         when: "Every try of an active subscription has failed for five minutes, including blocked and \
             unsendable ones. `status` and `error` describe the last try. `pending` counts the events \
-            that wait.",
+            that wait; if it `is_upper_bound`, there may be fewer.",
         subject: SUBSCRIPTION,
         count: 1,
         data: r#"{"status": 503, "error": "the receiver responded with status 503",
-            "pending": 42, "since": null}"#,
+            "pending": 42, "is_upper_bound": false, "since": null}"#,
     },
     SystemEvent {
         kind: "subscription.recovered",
         when: "A request has succeeded after `subscription.failing`.",
+        subject: SUBSCRIPTION,
+        count: 1,
+        data: r#"{"since": null}"#,
+    },
+    SystemEvent {
+        kind: "subscription.lagging",
+        when: "An event has waited 15 minutes for its first try. [Lag](subscriptions.md#lag) explains `limited_by`.",
+        subject: SUBSCRIPTION,
+        count: 1,
+        data: r#"{"limited_by": "receiver", "pending": 4200, "is_upper_bound": false, "since": null}"#,
+    },
+    SystemEvent {
+        kind: "subscription.caught_up",
+        when: "After `subscription.lagging`, no event has been waiting five minutes for its first try.",
         subject: SUBSCRIPTION,
         count: 1,
         data: r#"{"since": null}"#,

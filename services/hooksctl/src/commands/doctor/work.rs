@@ -5,17 +5,17 @@ use super::report::Report;
 use super::stream::first_line;
 use crate::client::Inspector;
 use crate::error::{Exit, ExitExt as _};
-use crate::output::delivery::{event_name, last_problem};
+use crate::output::delivery::{event_name, last_problem, pending};
 use crate::output::fields::optional;
 use crate::output::{printable, quoted};
 use anyhow::Result;
 use hooks_api::push::describe_state_reason;
 use hooks_api::push::settings::Settings;
-use hooks_api::push::{Delivery, DeliveryQuery, Subscription, window};
+use hooks_api::push::{Delivery, DeliveryQuery, Lag, Subscription, window};
 use hooks_api::{DeliveryState, SignatureRenewal, SubscriptionState, WindowReason};
 use hooks_core::config::SYSTEM_SOURCE;
 use hooks_http1::certificate_expiry;
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, HashMap};
 use time::{Duration, OffsetDateTime};
 
 /// How many deliveries to search for a failed attempt. The newest ones may not have been sent yet.
@@ -57,14 +57,20 @@ async fn sources(inspector: &Inspector) -> Result<Vec<Finding>> {
 async fn deliveries(inspector: &Inspector) -> Result<Vec<Finding>> {
     let subscriptions = inspector.subscriptions(None).await?;
     let mut findings = Vec::new();
+    let mut per_source: HashMap<&str, usize> = HashMap::new();
+    subscriptions.iter().for_each(|subscription| *per_source.entry(&subscription.source).or_default() += 1);
     for subscription in &subscriptions {
-        let is_alone = subscriptions.iter().filter(|other| other.source == subscription.source).count() == 1;
+        let is_alone = per_source[subscription.source.as_str()] == 1;
         findings.extend(check_subscription(inspector, subscription, is_alone).await?);
     }
     if findings.is_empty() {
-        let brief =
-            if subscriptions.is_empty() { "no push subscriptions" } else { "none failed, none delayed" };
-        findings.push(Finding::good("deliveries", brief).brief(brief));
+        let lag: Lag = subscriptions.iter().map(|subscription| subscription.lag).sum();
+        let brief = match lag.oldest_seconds.unwrap_or_default() as i64 / 60 {
+            _ if subscriptions.is_empty() => "no push subscriptions".to_owned(),
+            0 => "none failed, none delayed".to_owned(),
+            minutes => format!("none failed; {} pending, the longest for {minutes} min", pending(&lag)),
+        };
+        findings.push(Finding::good("deliveries", &brief).brief(&brief));
     }
     let now = OffsetDateTime::now_utc();
     findings.extend(subscriptions.iter().flat_map(|subscription| expiring(&subscription.settings, now)));
@@ -109,7 +115,7 @@ fn expiring(settings: &Settings, now: OffsetDateTime) -> Vec<Finding> {
     .collect()
 }
 
-/// Reports the worst of: the subscription sends nothing, a delivery has a problem, the window is small. `is_alone`
+/// Reports the worst of: the subscription sends nothing or lags, a delivery has a problem, the window is small. `is_alone`
 /// means that its source has no other subscription.
 async fn check_subscription(
     inspector: &Inspector,
@@ -123,6 +129,13 @@ async fn check_subscription(
     if let Some(held) = held(subscription) {
         return Ok(warning(&held, format!("hooksctl push resume {}", quoted(&name))));
     }
+    if let Some(cause) = subscription.lag.limited_by {
+        let minutes = subscription.lag.oldest_seconds.unwrap_or_default() as i64 / 60;
+        let (reason, count, advice) = (cause.reason(), pending(&subscription.lag), cause.advice());
+        let text =
+            format!("lagging, because {reason}: {count} pending, the longest for {minutes} min. {advice}");
+        return Ok(warning(&text, format!("hooksctl push show {}", quoted(&name))));
+    }
     let window = small_window(subscription);
     let counts =
         [(subscription.failed, DeliveryState::Failed), (subscription.pending(), DeliveryState::Pending)];
@@ -133,6 +146,8 @@ async fn check_subscription(
         let window = window.map(|words| format!(". {words}")).unwrap_or_default();
         let option = if is_alone { String::new() } else { format!(" --subscription {}", quoted(&name)) };
         let show = format!("hooksctl deliveries show {}{option}", event_name(&delivery));
+        let count =
+            if state == DeliveryState::Pending { pending(&subscription.lag) } else { count.to_string() };
         return Ok(warning(&format!("{count} {state}, {problem}{window}"), show));
     }
     Ok(window.and_then(|window| warning(&window, format!("hooksctl push show {}", quoted(&name)))))
@@ -140,7 +155,6 @@ async fn check_subscription(
 
 /// Describes a subscription that is disabled, or paused while events wait.
 fn held(subscription: &Subscription) -> Option<String> {
-    let pending = subscription.pending();
     match subscription.state {
         SubscriptionState::Disabled => Some(match subscription.state_reason.as_deref() {
             Some(reason) => format!(
@@ -149,7 +163,9 @@ fn held(subscription: &Subscription) -> Option<String> {
             ),
             None => "disabled".to_owned(),
         }),
-        SubscriptionState::Paused => (pending > 0).then(|| format!("paused, {pending} pending")),
+        SubscriptionState::Paused => {
+            (subscription.pending() > 0).then(|| format!("paused, {} pending", pending(&subscription.lag)))
+        }
         SubscriptionState::Active | SubscriptionState::Deleted => None,
     }
 }

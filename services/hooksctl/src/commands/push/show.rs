@@ -2,6 +2,7 @@
 
 use crate::args::Global;
 use crate::client::Inspector;
+use crate::output::delivery::pending;
 use crate::output::fields::{List, facts, json_line, time};
 use crate::output::{
     Colour, Column, Mark, Paint, counted, is_unicode, line, note, printable, prose, quoted, step,
@@ -78,7 +79,7 @@ fn cells(subscription: &Subscription) -> Vec<String> {
         printable(&subscription.source),
         filter_text(settings).map_or_else(|| "all events".to_owned(), |filter| printable(&filter)),
         status(subscription),
-        subscription.pending().to_string(),
+        pending(&subscription.lag),
         failed(subscription),
         printable(&settings.url),
         options(subscription),
@@ -142,6 +143,7 @@ fn failed(subscription: &Subscription) -> String {
 
 fn status(subscription: &Subscription) -> String {
     let (mark, word) = match subscription.state {
+        SubscriptionState::Active if subscription.lag.limited_by.is_some() => (Mark::Warning, "Lagging"),
         SubscriptionState::Active if subscription.backoff_until.is_some() => match subscription.window_reason
         {
             Some(WindowReason::NoResponse) => (Mark::Bad, "Not responding"),
@@ -193,7 +195,7 @@ pub async fn print(global: &Global, inspector: &Inspector, subscription: &Subscr
     rows.extend(setting_rows(subscription));
     rows.extend([
         ("Last event", format!("{source}/{}", subscription.cursor)),
-        ("Deliveries", format!("{} pending, {} failed", subscription.pending(), failed(subscription))),
+        ("Deliveries", format!("{} pending, {} failed", pending(&subscription.lag), failed(subscription))),
         ("Failing since", failing_since.map(time).unwrap_or_default()),
         ("Created", format!("{} by {}", time(subscription.created_at), printable(&subscription.created_by))),
         ("Id", printable(id.as_str())),

@@ -18,12 +18,12 @@ use crate::sources::store::rejected::{MAX_STORED, Recent};
 use crate::sources::store::sources::IngestProblem;
 use crate::ui::layout::{finding, page_with, sentence};
 use crate::ui::period;
-use crate::ui::phrases::counted;
+use crate::ui::phrases::{counted, pending_count, pending_since};
 use crate::ui::plot::{self, Span, Unit};
-use crate::ui::words::{Tone, count, duration, grouped, prose, status, when};
+use crate::ui::words::{Tone, count, grouped, prose, status, when};
 use crate::{push, sources};
 use hooks_api::overview::{Overview, Period, Process, StoreProblem};
-use hooks_api::push::Subscription;
+use hooks_api::push::{Lag, Subscription};
 use hooks_api::sources::Source;
 use hooks_api::{DeliveryState, SubscriptionState};
 use hooks_core::config::SYSTEM_SOURCE;
@@ -102,8 +102,8 @@ pub async fn show(context: RequestContext) -> Result<Response, Error> {
 }
 
 impl Status {
-    fn pending(&self) -> i64 {
-        self.overview.pending.unwrap_or_else(|| self.subscriptions.iter().map(Subscription::pending).sum())
+    fn lag(&self) -> Lag {
+        self.subscriptions.iter().map(|subscription| subscription.lag).sum()
     }
 
     fn failed(&self) -> i64 {
@@ -175,19 +175,14 @@ impl Status {
             .subscriptions
             .iter()
             .partition(|subscription| subscription.state == SubscriptionState::Active);
-        let pending: i64 = active.into_iter().map(Subscription::pending).sum();
-        let (tone, text) = match pending {
+        let lag: Lag = active.into_iter().map(|subscription| subscription.lag).sum();
+        let (tone, text) = match lag.events {
             _ if self.subscriptions.is_empty() => {
                 (Tone::Good, "Events arrive. No subscription sends them on.".to_owned())
             }
             0 if !paused.is_empty() => (Tone::Good, "Nothing needs attention.".to_owned()),
             0 => (Tone::Good, "Everything received has been delivered.".to_owned()),
-            n => {
-                let longest = self.overview.oldest_due_seconds.map(duration);
-                let longest = longest.map(|span| format!(", the longest for {span}")).unwrap_or_default();
-                let are = if n == 1 { "is" } else { "are" };
-                (Tone::Busy, format!("Sending. {} {are} pending{longest}.", counted(n, "delivery")))
-            }
+            _ => (Tone::Busy, format!("Sending. {}", pending_since(&lag))),
         };
         finding(tone, html! { strong { (text) } }, html! {})
     }
@@ -254,7 +249,7 @@ impl Status {
         html! { div.tiles {
             (tile(&format!("/events?last={hours}h"), "", &grouped(events), "Events received", self.period.as_str()))
             (success_tile(self.success.succeeded, self.success.attempts))
-            (tile("/deliveries?state=pending", "", &grouped(self.pending()), "Pending", ""))
+            (tile("/deliveries?state=pending", "", &pending_count(&self.lag()), "Pending", ""))
             (tile(
                 "/deliveries?state=failed",
                 if failed > 0 { "bad" } else { "" },
@@ -300,7 +295,7 @@ impl Status {
                 } } }
             } }
             div.plots {
-                (plot::line("Longest wait", &self.overview.oldest_due_series, Unit::Seconds, span))
+                (plot::line("Longest wait", &self.overview.lag_series, Unit::Seconds, span))
                 (plot::line("Workers running", &self.overview.workers_series, Unit::Number, span))
             }
         } }

@@ -16,7 +16,7 @@ pub async fn show(context: RequestContext) -> Result<Json<SubscriptionStatus>, E
         pending: subscription.pending(),
         in_flight: activity.in_flight,
         next_due: activity.next_due.map(Timestamp),
-        oldest_due_seconds: activity.due_seconds.filter(|seconds| *seconds > 0.0),
+        lag_seconds: subscription.lag.oldest_seconds,
         attempts: activity.attempts,
         succeeded: activity.succeeded,
         median_ms: activity.median_ms,

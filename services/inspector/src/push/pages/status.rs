@@ -7,7 +7,7 @@ use crate::push::api::subscriptions::shown_url;
 use crate::push::store::status::Activity;
 use crate::ui::fields::{button, filter_text};
 use crate::ui::layout::finding;
-use crate::ui::phrases::counted;
+use crate::ui::phrases::{counted, pending_count};
 use crate::ui::words::{Tone, count, duration, percent, prose, status};
 use hooks_api::push::Subscription;
 use hooks_api::{DeliveryState, SubscriptionState};
@@ -16,7 +16,7 @@ use time::OffsetDateTime;
 
 /// Maximum number of rows in a table.
 const MAX_ROWS: usize = 50;
-/// [`Subscription::open`] and `failed` are counted up to this number.
+/// [`Subscription::failed`] is counted up to this number.
 const MAX_COUNT: i64 = 1_000;
 
 /// A subscription with its status.
@@ -44,12 +44,15 @@ pub enum Problem {
     Disabled,
     /// The receiver fails, but nothing was given up yet. That can last for days.
     Failing,
+    /// Events arrive faster than they are sent.
+    Lagging,
 }
 
 pub fn problem(subscription: &Subscription) -> Option<Problem> {
     match subscription.state {
         _ if subscription.failed > 0 => Some(Problem::Failed),
         SubscriptionState::Disabled => Some(Problem::Disabled),
+        _ if subscription.lag.limited_by.is_some() => Some(Problem::Lagging),
         _ => is_failing(subscription).then_some(Problem::Failing),
     }
 }
@@ -153,7 +156,7 @@ impl StatusList {
                         td.num data-l="pending" {
                             @if row.pending() > 0 {
                                 a href=(row.deliveries(DeliveryState::Pending)) {
-                                    (count(row.pending(), i64::MAX))
+                                    (pending_count(&row.subscription.lag))
                                 }
                             } @else {
                                 "0"
@@ -196,10 +199,11 @@ impl Row {
 
     fn tiles(&self, context: &RequestContext) -> Markup {
         let (subscription, metrics) = (&self.subscription, &self.metrics);
-        let longest = metrics.due_seconds.filter(|seconds| *seconds > 0.0);
+        let longest = subscription.lag.oldest_seconds;
+        let has_due = metrics.due_seconds.is_some_and(|seconds| seconds > 0.0);
         let is_waiting = subscription.state == SubscriptionState::Active
             && subscription.open > 0
-            && (is_failing(subscription) || longest.is_none() && metrics.in_flight == 0);
+            && (is_failing(subscription) || !has_due && metrics.in_flight == 0);
         let words = html! {
             (self.words())
             @if is_failing(subscription) {
@@ -226,7 +230,7 @@ impl Row {
             ul.findings { (finding(self.tone, words, buttons)) }
             div.tiles {
                 a.tile href=(self.deliveries(DeliveryState::Pending)) {
-                    b { (count(self.pending(), i64::MAX)) } span { "Pending" }
+                    b { (pending_count(&subscription.lag)) } span { "Pending" }
                 }
                 a class=(if subscription.failed > 0 { "tile bad" } else { "tile" })
                     href=(self.deliveries(DeliveryState::Failed))

@@ -56,7 +56,7 @@ hooks_core::statements! {
     pub(crate) CANCEL_FAILED = include_str!("cancel_failed.sql");
     pub(crate) CANCEL_WHERE = include_str!("cancel_where.sql");
     /// How many events the subscription $1 has not reached yet.
-    pub(crate) COUNT_BACKLOG = "select behind from hooks_relay.subscription_backlog where subscription_id = $1";
+    pub(crate) COUNT_BACKLOG = "select behind from hooks_relay.subscription_lag($1)";
     /// Moves the cursor of the subscription $1 to the head. Requires the lock on its row.
     pub(crate) SKIP_BACKLOG =
         "update hooks_relay.subscription_cursors c set cursor = h.last_sequence from hooks_relay.source_heads h

@@ -14,9 +14,8 @@ left join lateral (
          where r.ordered and d.subscription_id = requested.id and d.state = 'failed' and c.state = 'disabled'
          order by d.id desc limit 1)
         union all
-        (select d.id, d.sequence, case when d.attempts + d.unsent > 0 then 2 end from hooks_relay.deliveries d
-         where r.ordered and d.subscription_id = requested.id and d.state in ('pending', 'processing')
-         order by d.sequence + 0 limit 1)
+        (select d.id, d.sequence, case when d.attempts + d.unsent > 0 then 2 end
+         from hooks_relay.oldest_open_delivery(requested.id) d where r.ordered)
     ) candidates
     where rank is not null order by rank limit 1
 ) b on true

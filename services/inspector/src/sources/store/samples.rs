@@ -89,9 +89,9 @@ pub async fn first_sequences(
 #[derive(Debug, Clone, Copy, Default, FromRow)]
 pub struct Backlog {
     /// Events without a delivery yet, and deliveries that are pending or being sent.
-    pub owed: i64,
-    /// Seconds since the oldest due delivery became due.
-    pub oldest_due: Option<f64>,
+    pub pending: i64,
+    /// The age of the oldest event of an active subscription.
+    pub lag_seconds: Option<f64>,
     pub failed: i64,
 }
 

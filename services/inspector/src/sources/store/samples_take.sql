@@ -8,22 +8,9 @@ with taken (series, subject, value) as (
     select 'sequence', source, hooks_relay.count_events(source, 0, last_sequence)
     from hooks_relay.source_heads
     union all
-    select 'pending', c.subscription_id, b.behind + o.open
-    from hooks_relay.subscription_cursors c
-    join hooks_relay.subscription_backlog b on b.subscription_id = c.subscription_id
-    cross join lateral (
-        select count(*) as open from (
-            select from hooks_relay.deliveries d
-            where d.subscription_id = c.subscription_id and d.state in ('pending', 'processing') limit 10000) o) o
-    where c.state <> 'deleted'
-    union all
-    select 'oldest_due', c.subscription_id,
-        greatest(0, coalesce(extract(epoch from now() - o.due), 0))
-    from hooks_relay.subscription_cursors c
-    cross join lateral (
-        select min(coalesce(d.claim_expires_at, d.next_attempt_at)) as due from hooks_relay.deliveries d
-        where d.subscription_id = c.subscription_id and d.state in ('pending', 'processing')) o
-    where c.state <> 'deleted'
+    select v.series, l.subscription_id, v.value
+    from hooks_relay.subscription_lag() l,
+        lateral (values ('pending', l.events), ('oldest_due', greatest(0, extract(epoch from now() - l.oldest_at)))) v (series, value)
     union all
     select 'listeners', source, count(*) from hooks_relay.listeners
     where seen_at > now() - interval '20 seconds' group by source
