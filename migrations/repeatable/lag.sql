@@ -72,7 +72,7 @@ create or replace function hooks_relay.subscription_lag(of_id text default null,
             from hooks_relay.subscription_capacity r where r.subscription_id = c.subscription_id) else 0 end
     from (
         -- Subscriptions at the same position share one look at the log.
-        select (c).source, (c).cursor, array_agg(c) as cursors,
+        select (c).source, (c).cursor, h.last_sequence as newest, array_agg(c) as cursors,
             -- A filter's cursor follows the log by about a second, which is no lag.
             (c).cursor < h.last_sequence and ((c).filter_id is not null
                 and (c).caught_up_at between now() - interval '5 seconds' and now() + interval '5 seconds') is not true
@@ -91,7 +91,7 @@ create or replace function hooks_relay.subscription_lag(of_id text default null,
         ) chosen
         left join hooks_relay.source_heads h on h.source = (c).source
         where (c).state <> 'deleted'
-        group by 1, 2, 4
+        group by 1, 2, 3, 5
     ) g
     cross join lateral (
         select g.cursors,
@@ -101,15 +101,18 @@ create or replace function hooks_relay.subscription_lag(of_id text default null,
     ) log
     cross join unnest(log.cursors) c
     cross join lateral (
+        -- If one subscription has most deliveries, PostgreSQL expects that of each. Ranges and unknown limits keep it
+        -- from reading the table once for every subscription.
         select
             -- A replay can create a delivery ahead of the cursor.
             case when log.events > 0 then log.events - (
                 select count(*) from hooks_relay.deliveries d
-                where d.subscription_id = c.subscription_id and d.source = c.source and d.sequence > c.cursor
-                    and not d.erased) else 0 end as behind,
+                where d.subscription_id = c.subscription_id and d.source = c.source and not d.erased
+                    and d.sequence between c.cursor + 1 and g.newest) else 0 end as behind,
             (select count(*) from (
                 (select from hooks_relay.deliveries d
-                 where d.subscription_id = c.subscription_id and d.state = 'pending' order by d.received_at limit 10001)
+                 where d.subscription_id = c.subscription_id and d.state = 'pending'
+                 order by d.received_at limit (select 10001))
                 union all
                 select from hooks_relay.deliveries d where d.subscription_id = c.subscription_id and d.state = 'processing'
                 limit 10001) o) as open,
