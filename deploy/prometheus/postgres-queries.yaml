@@ -1,8 +1,9 @@
 # Queries for postgres_exporter (--extend.query-path=postgres-queries.yaml). Its role needs pg_monitor.
 hooks_pg_replication:
+  # Standbys share a name by default, and a duplicate series would fail the whole scrape.
   query: |
-    select application_name, coalesce(extract(epoch from replay_lag), 0)::float8 as replay_lag_seconds
-    from pg_stat_replication
+    select application_name, coalesce(extract(epoch from max(replay_lag)), 0)::float8 as replay_lag_seconds
+    from pg_stat_replication group by application_name
   metrics:
     - application_name: {usage: LABEL, description: "Name of the standby"}
     - replay_lag_seconds: {usage: GAUGE, description: "Replication lag in seconds"}
