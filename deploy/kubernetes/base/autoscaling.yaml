@@ -12,7 +12,8 @@ metadata:
 spec:
   scaleTargetRef: {apiVersion: apps/v1, kind: Deployment, name: hooks-push-worker}
   minReplicas: 2
-  maxReplicas: 12
+  # More workers need more than PostgreSQL's default 100 connections (shared/docs/guides/kubernetes.md).
+  maxReplicas: 4
   metrics:
     - type: External
       external:

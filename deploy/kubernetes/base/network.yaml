@@ -30,7 +30,7 @@ spec:
   policyTypes: [Ingress]
   ingress:
     - from:
-        - namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: ingress-nginx}}
+        - namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: traefik}}
       ports: [{port: http}]
 ---
 # Some schemes need keys that the provider publishes on the internet, and `recover` needs the provider's API.
@@ -48,7 +48,8 @@ spec:
             except: [10.0.0.0/8, 100.64.0.0/10, 127.0.0.0/8, 168.63.129.16/32, 169.254.0.0/16, 172.16.0.0/12, 192.0.0.0/24, 192.168.0.0/16]
       ports: [{port: 443}]
 ---
-# Receivers: public addresses only. The worker checks addresses too; this is a second barrier.
+# Receivers: public IPv4 addresses, and namespaces with the label below. The worker checks addresses too, so a receiver
+# in the cluster also needs `push.allow_destinations` (shared/docs/guides/kubernetes.md).
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
@@ -61,3 +62,5 @@ spec:
         - ipBlock:
             cidr: 0.0.0.0/0
             except: [10.0.0.0/8, 100.64.0.0/10, 127.0.0.0/8, 168.63.129.16/32, 169.254.0.0/16, 172.16.0.0/12, 192.0.0.0/24, 192.168.0.0/16]
+    - to:
+        - namespaceSelector: {matchLabels: {hooks-receivers: "true"}}

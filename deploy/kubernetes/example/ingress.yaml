@@ -1,18 +1,15 @@
-# One public host. The proxy does not buffer streams and does not limit webhooks; the sources have their own limits.
+# One public host, through Traefik. By default, it neither buffers streams nor limits or retries webhooks. For another
+# controller, see the requirements in shared/docs/guides/reverse-proxy.md, and change the namespace in base/network.yaml.
 apiVersion: networking.k8s.io/v1
 kind: Ingress
 metadata:
   name: hooks
   annotations:
-    nginx.ingress.kubernetes.io/proxy-buffering: "off"
-    nginx.ingress.kubernetes.io/proxy-request-buffering: "off"
-    nginx.ingress.kubernetes.io/proxy-body-size: "0"
-    # Must be longer than the keepalive interval of streams (15 s).
-    nginx.ingress.kubernetes.io/proxy-read-timeout: "60"
-    # The proxy must not resend webhooks. Providers retry by themselves, with the same id.
-    nginx.ingress.kubernetes.io/proxy-next-upstream: "off"
+    # HTTPS only. `websecure` is the name in Traefik's Helm chart.
+    traefik.ingress.kubernetes.io/router.entrypoints: websecure
+    traefik.ingress.kubernetes.io/router.tls: "true"
 spec:
-  ingressClassName: nginx
+  ingressClassName: traefik
   tls:
     - {hosts: [hooks.example.com], secretName: hooks-tls}
   rules:

@@ -31,3 +31,4 @@ configMapGenerator:
 #     --from-file=push_worker --from-file=inspector --from-file=maintenance --from-file=administrator --from-file=bootstrap_token
 #   kubectl -n hooks create secret generic hooks-secret-keys --from-file=keys
 #   kubectl -n hooks create secret generic hooks-provider-secrets --from-file=github
+#   kubectl -n hooks create secret tls hooks-tls --cert=tls.crt --key=tls.key

@@ -286,20 +286,20 @@ fn policies_allow_what_is_needed_and_no_more(objects: &Objects) {
         };
         let mut ingress = BTreeSet::from(["monitoring:admin".to_owned()]);
         if PUBLIC.contains(&name) {
-            ingress.insert("ingress-nginx:http".to_owned());
+            ingress.insert("traefik:http".to_owned());
         }
         assert_eq!(rules("ingress", "from"), ingress, "{name}");
         let mut egress = BTreeSet::from(["anybody:5432".to_owned(), "kube-system:53".to_owned()]);
         match name {
             "ingest" => _ = egress.insert("internet:443".to_owned()),
-            "push-worker" => _ = egress.insert("internet:any".to_owned()),
+            "push-worker" => egress.extend(["internet:any".to_owned(), "receivers:any".to_owned()]),
             _ => {}
         }
         assert_eq!(rules("egress", "to"), egress, "{name}");
     }
 }
 
-/// The name of a namespace, or `internet` for all addresses except private ones.
+/// The name of a namespace, `receivers` for those with the label, or `internet` for all addresses except private ones.
 fn peer_name(peer: &Value) -> String {
     if let Some(block) = peer.get("ipBlock") {
         assert_eq!(block["cidr"], "0.0.0.0/0");
@@ -308,6 +308,9 @@ fn peer_name(peer: &Value) -> String {
             assert!(except.contains(inner), "{inner} is reachable");
         }
         return "internet".to_owned();
+    }
+    if peer["namespaceSelector"]["matchLabels"]["hooks-receivers"] == "true" {
+        return "receivers".to_owned();
     }
     text(&peer["namespaceSelector"]["matchLabels"]["kubernetes.io/metadata.name"]).to_owned()
 }
