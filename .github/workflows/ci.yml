@@ -27,7 +27,7 @@ jobs:
           - steps: format workflows dependencies lint
           - steps: tests scale
           - steps: programs guides destinations sources failover download bench release
-          - steps: browser api clients
+          - steps: browser api clients deploy
           - steps: containers
     steps:
       - uses: actions/checkout@v4

@@ -49,3 +49,15 @@ python_packages() {
     cp "$requirements" "$venv/installed"
   fi
 }
+
+# conda_packages NAME=VERSION …: installs programs from conda-forge. Sets conda_bin, their folder in the cache.
+conda_packages() {
+  local conda prefix=$cache/hooks-${1%%=*}
+  conda_bin=$prefix/bin
+  [ "$(cat "$prefix/installed" 2>/dev/null)" != "$*" ] || return 0
+  conda=$(type -P micromamba mamba conda | head -n 1) || true
+  [ -n "$conda" ] || { echo "this test needs $* from conda-forge: install micromamba, mamba or conda" >&2; exit 1; }
+  rm -rf "$prefix"
+  "$conda" create --yes --quiet --override-channels --channel=conda-forge --prefix "$prefix" "$@" >/dev/null
+  echo "$*" > "$prefix/installed"
+}

@@ -1,0 +1,6 @@
+import { runScenarios } from "../kit/scenarios.mjs";
+import { exporterProvidesTheMetricsOfTheRules } from "./exporter.mjs";
+import { kubernetesAcceptsTheExample } from "./kubernetes.mjs";
+import { systemdRunsTheUnits } from "./systemd.mjs";
+
+await runScenarios([systemdRunsTheUnits, kubernetesAcceptsTheExample, exporterProvidesTheMetricsOfTheRules]);
