@@ -65,7 +65,7 @@ async fn rate_limit_holds_across_workers() {
     // A burst is at most the limit of one second, also after the clock was set back.
     for (idle, saved) in [(0.6, 2.4_f64), (3600.0, 4.0), (-3600.0, 4.0)] {
         let began = std::time::Instant::now();
-        let set = "update subscription_cursors set rate_left = 0, rate_at = clock_timestamp() - make_interval(secs => $1)";
+        let set = "update subscription_cursors set window_size = 100, rate_left = 0, rate_at = clock_timestamp() - make_interval(secs => $1)";
         rig.db.execute(set, &[&idle]).await;
         let claimed = claim_up_to(&first, 50).await.len() + claim_up_to(&second, 50).await.len();
         let allowed = saved.floor()..=saved + 4.0 * began.elapsed().as_secs_f64();
