@@ -115,6 +115,7 @@ create table hooks_relay.audit (
 );
 create index audit_by_subject on hooks_relay.audit (subject, id desc);
 create index audit_by_action on hooks_relay.audit (action, id desc);
+create index audit_by_age on hooks_relay.audit (at);
 
 -- State that all inspectors share -------------------------------------------------------------------------------------
 
@@ -149,7 +150,7 @@ create table hooks_relay.search_terms (
     primary key (source, slice, last_sequence)
 ) with (autovacuum_vacuum_scale_factor = 0.02, toast.autovacuum_vacuum_scale_factor = 0.02);
 
--- One value per minute and series, for charts.
+-- One value per minute and series, for charts. Idle sources and subscriptions have none (ADR 32).
 create table hooks_relay.samples (
     series text not null,
     subject text not null,

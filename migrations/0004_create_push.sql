@@ -102,7 +102,7 @@ create table hooks_relay.subscription_cursors (
     backoff_seconds float8 not null default 0
 ) with (fillfactor = 50, autovacuum_vacuum_scale_factor = 0, autovacuum_vacuum_threshold = 2000);
 -- Finds the subscriptions that a new event concerns. No index may contain `cursor`, which changes with every claim.
-create index subscription_cursors_by_source on hooks_relay.subscription_cursors (source) where filter_id is null;
+create index subscription_cursors_by_source on hooks_relay.subscription_cursors (source, filter_id);
 create index subscription_cursors_filtered on hooks_relay.subscription_cursors (subscription_id)
     where filter_id is not null;
 

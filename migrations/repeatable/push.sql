@@ -168,6 +168,23 @@ $$;
 create or replace trigger delete_attempts after delete on hooks_relay.deliveries
 for each row execute function hooks_relay.delete_attempts();
 
+-- The unfinished deliveries of a source's events that arrived in [low, high), for retention. Each state has its own
+-- index, so deliveries of other sources and pending ones of other times add no cost.
+create or replace function hooks_relay.open_deliveries(source_name text, low timestamptz, high timestamptz)
+    returns table (subscription_id text, sequence bigint) language sql stable as $$
+    select c.subscription_id, d.sequence
+    from hooks_relay.subscription_cursors c
+    cross join lateral (
+        (select d.sequence from hooks_relay.deliveries d
+        where d.subscription_id = c.subscription_id and d.state = 'pending' and d.received_at >= low and d.received_at < high
+        order by d.received_at)
+        union all
+        (select d.sequence from hooks_relay.deliveries d
+        where d.subscription_id = c.subscription_id and d.state = 'processing' and d.received_at >= low and d.received_at < high
+        order by d.claim_expires_at)) d
+    where c.source = source_name
+$$;
+
 -- Redelivery on a provider's request ----------------------------------------------------------------------------------
 
 -- The same format as in the services: a ULID in lower case, with 48 bits of milliseconds and 80 random bits.

@@ -44,7 +44,9 @@ async fn age_events(relay: &Relay, source: &str) {
     let script = format!(
         "set role hooks_owner;
          select create_events_partition(((now() - interval '2 hours') at time zone 'UTC')::date);
-         update events set received_at = now() - interval '2 hours' where source = '{source}'"
+         update events set received_at = now() - interval '2 hours' where source = '{source}';
+         update event_days set day = ((now() - interval '2 hours') at time zone 'UTC')::date
+         where source = '{source}' and day = (select min(day) from event_days where source = '{source}')"
     );
     relay.db.client().await.batch_execute(&script).await.expect("the events move");
 }

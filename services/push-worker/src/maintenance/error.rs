@@ -14,8 +14,15 @@ pub enum Error {
     NoSchema,
     #[error("{}", describe(.0))]
     Database(#[from] tokio_postgres::Error),
-    #[error("cannot read the sources, so nothing was deleted: {0}")]
+    #[error("cannot read the sources, so no event was deleted: {0}")]
     Sources(StoreError),
+    #[error(
+        "the clocks of this machine and of the database differ by {minutes} minutes; nothing is deleted until the wrong \
+         one is corrected"
+    )]
+    Clock { minutes: i64 },
+    #[error("a step has reached its time limit; the next run continues it")]
+    OutOfTime,
     #[error("cannot connect to the database: {0}")]
     Connect(#[from] hooks_core::db::ConnectError),
 }

@@ -1,68 +1,70 @@
 //! Deletes old finished deliveries with their attempts, and other rows that refer to deleted events.
 
 use super::error::Error;
-use super::partition::Partition;
-use super::report::Report;
-use super::settings::Settings;
+use super::progress::Progress;
 use super::statements;
-use hooks_core::db::Connection;
+use hooks_core::day::Day;
+use hooks_core::db::FromRow;
+use time::Date;
 
 /// Rows per delete. The statements contain the same number.
 const BATCH: u64 = 5_000;
 
+/// A row of `event_days`.
+#[derive(Debug, FromRow)]
+pub struct SourceDay {
+    pub source: String,
+    pub day: Date,
+    pub first_sequence: i64,
+    /// None for the source's newest day, whose row stays after its events are gone.
+    pub last_sequence: Option<i64>,
+}
+
 /// Deletes finished deliveries by age, then deleted subscriptions without deliveries.
-pub async fn purge(connection: &Connection, settings: &Settings, report: &mut Report) -> Result<(), Error> {
-    let history = settings.history.as_secs_f64();
+pub async fn purge(run: &mut Progress<'_>) -> Result<(), Error> {
+    let history = run.settings.history.as_secs_f64();
     loop {
-        let gone = connection.run(statements::PURGE_HISTORY, &[&history]).await?;
-        report.deliveries += gone;
+        let gone = run.connection.run(statements::PURGE_HISTORY, &[&history]).await?;
+        run.report.deliveries += gone;
         if gone < BATCH {
             break;
         }
+        run.check_time()?;
     }
-    connection.run(statements::PURGE_SUBSCRIPTIONS, &[&history]).await?;
+    run.connection.run(statements::PURGE_SUBSCRIPTIONS, &[&history]).await?;
     Ok(())
 }
 
-/// Deletes the finished deliveries of a day whose events are gone, for one source or for all.
-pub async fn purge_day(
-    connection: &Connection,
-    partition: &Partition,
-    source: Option<&str>,
-    report: &mut Report,
-) -> Result<(), Error> {
-    let (lower, upper) = (partition.lower(), partition.upper());
-    loop {
-        let gone = connection.run(statements::PURGE_DAY, &[&lower, &upper, &source]).await?;
-        report.deliveries += gone;
-        if gone < BATCH {
-            return Ok(());
-        }
-    }
-}
-
-/// Deletes the finished deliveries, duplicates and search terms of a source's deleted events in this partition, up to
-/// the sequence `last`. With a retention below a day, they would otherwise stay until the whole day has expired.
-pub async fn purge_part_of_day(
-    connection: &Connection,
-    partition: &Partition,
-    source: &str,
+/// Deletes the finished deliveries and the duplicates of a day's deleted events, from the sequence `first` to `last`.
+pub async fn purge_deleted(
+    run: &mut Progress<'_>,
+    of: &SourceDay,
+    first: i64,
     last: i64,
-    report: &mut Report,
 ) -> Result<(), Error> {
-    let (lower, upper) = (partition.lower(), partition.upper());
+    let (source, lower, upper) = (&of.source, Day(of.day).start(), Day(of.day).end());
     loop {
-        let gone = connection
-            .run(statements::PURGE_DELIVERIES_OF_DELETED, &[&source, &last, &lower, &upper])
-            .await?;
-        report.deliveries += gone;
+        let sql = statements::PURGE_DELIVERIES_OF_DELETED;
+        let gone = run.connection.run(sql, &[source, &last, &lower, &upper, &first]).await?;
+        run.report.deliveries += gone;
         if gone < BATCH {
             break;
         }
+        // No later run looks at the newest day of a source again, once its events are gone.
+        if of.last_sequence.is_some() {
+            run.check_time()?;
+        }
     }
-    connection.run(statements::PURGE_DUPLICATES_OF_DELETED, &[&source, &last, &lower, &upper]).await?;
-    connection
-        .run(statements::PURGE_SEARCH_OF_DELETED, &[&source, &last, &lower, &upper, &partition.day])
+    run.connection
+        .run(statements::PURGE_DUPLICATES_OF_DELETED, &[source, &last, &lower, &upper, &first])
         .await?;
+    Ok(())
+}
+
+/// Deletes all that refers to a day whose events are gone. Its row goes last, so the next run finds unfinished work.
+pub async fn forget(run: &mut Progress<'_>, of: &SourceDay) -> Result<(), Error> {
+    purge_deleted(run, of, of.first_sequence, of.last_sequence.unwrap_or(i64::MAX)).await?;
+    let day = Day(of.day);
+    run.connection.run(statements::FORGET_DAY, &[&of.source, &of.day, &day.start(), &day.end()]).await?;
     Ok(())
 }

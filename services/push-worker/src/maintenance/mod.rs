@@ -5,14 +5,15 @@
 //! Retention keeps events that a subscription's cursor or an open delivery still needs, up to the backlog limit. Then
 //! the deliveries fail as expired, the cursor moves past the events, and an event on `hooks.system` reports it.
 //!
-//! The database's clock decides. Maintenance never changes `source_heads`, so event numbers continue even after all
-//! events were deleted.
+//! The database's clock decides, if the process's own agrees. Maintenance never changes `source_heads`, so event
+//! numbers continue even after all events were deleted.
 
 mod backlog;
 mod error;
 mod history;
 mod job;
 mod partition;
+mod progress;
 mod report;
 mod retention;
 mod retentions;

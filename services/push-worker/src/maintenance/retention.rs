@@ -1,19 +1,20 @@
 //! Applies retention to the event log. If everything in a partition has expired, the partition is dropped, which is
 //! cheap. If only some sources have expired, their events are deleted in small batches.
+//!
+//! `event_days` says which sources have expired on which day. All other sources of a day cost nothing (ADR 32).
 
 use super::error::Error;
+use super::history::SourceDay;
 use super::partition::{self, Dropped, Partition, Step};
-use super::report::Report;
+use super::progress::Progress;
 use super::retentions::Retentions;
-use super::settings::Settings;
 use super::{backlog, history, statements};
 use hooks_core::config::Retention;
-use hooks_core::db::{Connection, Failure, failure_kind};
+use hooks_core::db::{Connection, FromRow};
+use std::collections::{BTreeMap, HashSet};
 use std::time::Duration;
-use time::{OffsetDateTime, Time};
+use time::{Date, OffsetDateTime, Time};
 
-/// Rows per delete.
-const BATCH: i64 = 1_000;
 const DAY: Duration = Duration::from_secs(86_400);
 
 /// A source that has events in a partition.
@@ -61,138 +62,187 @@ pub fn plan_for(
         let needed = sources.iter().filter(|stored| stored.needed);
         return Plan::Drop { expire_backlog: needed.map(|stored| stored.source.clone()).collect() };
     }
-    let cut = |retention: Retention| match retention {
-        Retention::Forever => None,
-        Retention::For(kept) if kept < DAY => Some(now - kept),
-        Retention::For(kept) => Some((now - kept).replace_time(Time::MIDNIGHT)),
-    };
-    let cuts = sources.iter().filter_map(|stored| Some((stored.source.clone(), cut(stored.retention)?)));
+    let cuts = sources.iter().filter_map(|stored| Some((stored.source.clone(), cut(stored.retention, now)?)));
     Plan::Keep(cuts.filter(|(_, cut)| *cut > lower).map(|(name, cut)| (name, cut.min(upper))).collect())
 }
 
-/// Applies retention to every partition, oldest first.
-pub async fn apply(
-    connection: &Connection,
-    settings: &Settings,
-    retentions: &Retentions,
-    report: &mut Report,
-) -> Result<(), Error> {
-    let now: OffsetDateTime = connection.query_one("select now()", &[]).await?.get(0);
-    let mut partitions = partition::list(connection).await?;
+/// The time before which events have expired.
+fn cut(retention: Retention, now: OffsetDateTime) -> Option<OffsetDateTime> {
+    match retention {
+        Retention::Forever => None,
+        Retention::For(kept) if kept < DAY => Some(now - kept),
+        Retention::For(kept) => Some((now - kept).replace_time(Time::MIDNIGHT)),
+    }
+}
+
+/// Applies retention to every partition, oldest first. A day or a source that fails does not stop the others.
+pub async fn apply(run: &mut Progress<'_>, now: OffsetDateTime) -> Result<(), Error> {
+    let retentions = Retentions::read(run.connection, &run.settings.config).await?;
+    let mut partitions = partition::list(run.connection).await?;
+    let oldest = partitions.first().map(|partition| partition.day);
+    let mut expired = expired_days(run.connection, &retentions, oldest, now).await?;
     // PostgreSQL allows only one pending detach at a time, so finish interrupted ones first.
     partitions.sort_by_key(|partition| (!partition.pending, partition.attached, partition.day));
     for partition in partitions {
-        if partition.pending || !partition.attached {
-            // Only maintenance detaches partitions, and only expired ones.
-            remove(connection, partition, report).await?;
-            continue;
-        }
-        let sources = sources(connection, retentions, &partition).await?;
-        match plan_for(partition.lower(), partition.upper(), &sources, settings.backlog_limit, now) {
-            Plan::Drop { expire_backlog } => {
-                for source in expire_backlog {
-                    let all = (partition.lower(), partition.upper());
-                    report.expired_backlog +=
-                        backlog::expire(connection, settings, &source, all.0, all.1).await?;
-                }
-                remove(connection, partition, report).await?;
-            }
-            Plan::Keep(cuts) => {
-                for (source, before) in cuts {
-                    delete_expired(connection, settings, &partition, &source, before, now, report).await?;
-                }
-            }
-        }
+        run.check_time()?;
+        let days = expired.remove(&partition.day).unwrap_or_default();
+        let applied = apply_to(run, &retentions, partition, &days, now).await;
+        run.tolerate(&partition.name(), applied)?;
     }
-    Ok(())
+    // These days have no partition any more.
+    forget(run, expired.values().flatten().filter(|day| day.last_sequence.is_some()).collect()).await
 }
 
+async fn expired_days(
+    connection: &Connection,
+    retentions: &Retentions,
+    oldest_partition: Option<Date>,
+    now: OffsetDateTime,
+) -> Result<BTreeMap<Date, Vec<SourceDay>>, Error> {
+    let rows = connection.rows(statements::SOURCES, &[]).await?;
+    let sources: Vec<&str> = rows.iter().map(|row| row.get("source")).collect();
+    let cuts: Vec<_> = sources.iter().map(|source| cut(retentions.of(source), now)).collect();
+    let days: Vec<SourceDay> =
+        connection.list(statements::EXPIRED_DAYS, &[&sources, &cuts, &oldest_partition]).await?;
+    let mut by_day: BTreeMap<Date, Vec<SourceDay>> = BTreeMap::new();
+    for day in days {
+        by_day.entry(day.day).or_default().push(day);
+    }
+    Ok(by_day)
+}
+
+async fn apply_to(
+    run: &mut Progress<'_>,
+    retentions: &Retentions,
+    partition: Partition,
+    expired: &[SourceDay],
+    now: OffsetDateTime,
+) -> Result<(), Error> {
+    if partition.pending || !partition.attached {
+        // Only maintenance detaches partitions, and only expired ones.
+        return remove(run, partition, expired).await;
+    }
+    let (connection, lower, upper) = (run.connection, partition.lower(), partition.upper());
+    let sources = sources(connection, retentions, &partition, expired).await?;
+    let cuts: BTreeMap<_, _> = match plan_for(lower, upper, &sources, run.settings.backlog_limit, now) {
+        Plan::Drop { expire_backlog } => {
+            for source in expire_backlog {
+                run.report.expired_backlog +=
+                    backlog::expire(connection, run.settings, &source, lower, upper).await?;
+            }
+            return remove(run, partition, expired).await;
+        }
+        Plan::Keep(cuts) => cuts.into_iter().collect(),
+    };
+    for day in expired {
+        let Some(before) = cuts.get(&day.source) else { continue };
+        run.check_time()?;
+        let deleted = delete_expired(run, &partition, day, *before, now).await;
+        run.tolerate(&day.source, deleted)?;
+    }
+    let closed: Vec<&SourceDay> = expired.iter().filter(|day| day.last_sequence.is_some()).collect();
+    if closed.is_empty() {
+        return Ok(());
+    }
+    let names: Vec<&str> = closed.iter().map(|day| day.source.as_str()).collect();
+    let rows = connection.rows(statements::SOURCES_OF_DAY, &[&lower, &upper, &names]).await?;
+    let stored: HashSet<&str> = rows.iter().map(|row| row.get("source")).collect();
+    forget(run, closed.into_iter().filter(|day| !stored.contains(day.source.as_str())).collect()).await
+}
+
+/// The expired sources that have events in the partition, and one other source if there is any.
 async fn sources(
     connection: &Connection,
     retentions: &Retentions,
     partition: &Partition,
+    expired: &[SourceDay],
 ) -> Result<Vec<StoredSource>, Error> {
-    let bounds = (partition.lower(), partition.upper());
+    let (lower, upper) = (partition.lower(), partition.upper());
+    let names: Vec<&str> = expired.iter().map(|day| day.source.as_str()).collect();
     let mut all = Vec::new();
-    for row in connection.rows(statements::SOURCES_OF_DAY, &[&bounds.0, &bounds.1]).await? {
+    for row in connection.rows(statements::SOURCES_OF_DAY, &[&lower, &upper, &names]).await? {
         let source: String = row.get("source");
-        let retention = retentions.of(&source);
-        let needed = backlog::needs(connection, &source, partition).await?;
+        let (retention, needed) = match row.get("is_listed") {
+            true => (retentions.of(&source), backlog::needs(connection, &source, partition).await?),
+            // It stands for all sources that were not read, so it must keep the partition.
+            false => (Retention::Forever, false),
+        };
         all.push(StoredSource { source, retention, needed });
     }
     Ok(all)
 }
 
-async fn remove(connection: &Connection, partition: Partition, report: &mut Report) -> Result<(), Error> {
-    if partition.attached && partition::detach(connection, partition).await? == Step::Locked {
-        report.blocked += 1;
-        report.partitions_postponed.push(partition.day);
-        return Ok(());
-    }
-    match partition::drop_detached(connection, partition).await? {
+async fn remove(run: &mut Progress<'_>, partition: Partition, days: &[SourceDay]) -> Result<(), Error> {
+    let is_locked = partition.attached && partition::detach(run.connection, partition).await? == Step::Locked;
+    let dropped =
+        if is_locked { Dropped::Locked } else { partition::drop_detached(run.connection, partition).await? };
+    match dropped {
         Dropped::Yes => {
             log::info!(day:% = partition.day; "dropped an expired partition of the event log");
-            report.partitions_dropped.push(partition.day);
-            history::purge_day(connection, &partition, None, report).await
+            run.report.partitions_dropped.push(partition.day);
+            return forget(run, days.iter().collect()).await;
         }
         Dropped::NeededAgain => {
             log::info!(day:% = partition.day; "kept an expired partition of the event log because a replay needs it");
-            report.partitions_postponed.push(partition.day);
-            Ok(())
         }
-        Dropped::Locked => {
-            report.blocked += 1;
-            report.partitions_postponed.push(partition.day);
-            Ok(())
-        }
+        Dropped::Locked => run.report.blocked += 1,
     }
+    run.report.partitions_postponed.push(partition.day);
+    Ok(())
+}
+
+async fn forget(run: &mut Progress<'_>, days: Vec<&SourceDay>) -> Result<(), Error> {
+    for day in days {
+        let forgotten = history::forget(run, day).await;
+        run.tolerate(&day.source, forgotten)?;
+    }
+    Ok(())
+}
+
+/// A row of `find_expired.sql`.
+#[derive(FromRow)]
+struct Batch {
+    last: i64,
+    low: OffsetDateTime,
+    high: OffsetDateTime,
+    unneeded: Vec<i64>,
 }
 
 /// Deletes a source's events before a time, except those that push needs and that are within the backlog limit.
 async fn delete_expired(
-    connection: &Connection,
-    settings: &Settings,
+    run: &mut Progress<'_>,
     partition: &Partition,
-    source: &str,
+    day: &SourceDay,
     before: OffsetDateTime,
     now: OffsetDateTime,
-    report: &mut Report,
 ) -> Result<(), Error> {
-    let (lower, upper) = (partition.lower(), partition.upper());
-    let last_expired = connection.row(statements::LAST_BEFORE, &[&source, &lower, &upper, &before]).await?;
-    let last_expired: Option<i64> = last_expired.and_then(|row| row.get("sequence"));
-    let backlog_ends = before.min(now - settings.backlog_limit);
-    let done = async {
-        if backlog_ends > lower {
-            report.expired_backlog +=
-                backlog::expire(connection, settings, source, lower, backlog_ends).await?;
+    let (connection, source, lower, upper) =
+        (run.connection, &day.source, partition.lower(), partition.upper());
+    let last = connection.row(statements::LAST_BEFORE, &[source, &lower, &upper, &before]).await?;
+    let Some(last) = last.and_then(|row| row.get::<_, Option<i64>>("sequence")) else { return Ok(()) };
+    let backlog_ends = before.min(now - run.settings.backlog_limit);
+    if backlog_ends > lower {
+        run.report.expired_backlog +=
+            backlog::expire(connection, run.settings, source, lower, backlog_ends).await?;
+    }
+    let (mut after, deleted_before) = (day.first_sequence - 1, run.report.events);
+    while after < last {
+        run.check_time()?;
+        let mut found =
+            connection.list(statements::FIND_EXPIRED, &[source, &lower, &before, &after, &last]).await?;
+        let Some(Batch { last: reached, low, high, unneeded }) = found.pop() else { break };
+        if !unneeded.is_empty() {
+            let delete =
+                async { connection.run(statements::DELETE_EXPIRED, &[source, &low, &high, &unneeded]).await };
+            run.report.events += backlog::under_cursor_locks(connection, source, delete).await?;
+            history::purge_deleted(run, day, after + 1, reached).await?;
         }
-        loop {
-            let deleted = backlog::under_cursor_locks(connection, source, async {
-                connection.run(statements::DELETE_EXPIRED, &[&source, &lower, &before, &BATCH]).await
-            })
+        after = reached;
+    }
+    if run.report.events > deleted_before {
+        connection
+            .run(statements::PURGE_SEARCH_OF_DELETED, &[source, &last, &lower, &upper, &day.day])
             .await?;
-            report.events += deleted;
-            if deleted < BATCH as u64 {
-                return Ok(());
-            }
-        }
-    };
-    match done.await {
-        Ok(()) => {}
-        // A claim has locked the cursors. The next run deletes the rest.
-        Err(Error::Database(error)) if failure_kind(&error) == Failure::Contended => {
-            report.blocked += 1;
-            return Ok(());
-        }
-        Err(error) => return Err(error),
-    }
-    if before == upper {
-        connection.run(statements::FORGET_DAY, &[&source, &partition.day, &lower, &upper]).await?;
-        history::purge_day(connection, partition, Some(source), report).await?;
-    }
-    if let Some(last) = last_expired {
-        history::purge_part_of_day(connection, partition, source, last, report).await?;
     }
     Ok(())
 }

@@ -1,12 +1,12 @@
 //! One run of maintenance: its connection, its lock, and the order of its steps.
 
 use super::error::Error;
+use super::progress::Progress;
 use super::report::Report;
-use super::retentions::Retentions;
 use super::settings::Settings;
 use super::{history, partition, retention, statements};
 use hooks_core::config::Retention;
-use hooks_core::db::{Connection, ConnectionOptions, Target, connect};
+use hooks_core::db::{Connection, ConnectionOptions, Sql, Target, connect};
 use std::time::Duration;
 
 /// Key of the advisory lock. No other lock may use it.
@@ -65,14 +65,22 @@ pub async fn run_once(connection: &Connection, settings: &Settings) -> Result<Ru
 }
 
 async fn run_locked(connection: &Connection, settings: &Settings) -> Result<Report, Error> {
-    let mut report = Report::default();
+    // Statistics mislead here: one dead receiver can own most deliveries, and expired rows have just been deleted.
+    let limit = (settings.step_limit / 2).as_millis();
+    connection.batch_execute(&format!("set enable_seqscan = off; set statement_timeout = {limit}")).await?;
+    let mut run = Progress::new(connection, settings);
     // First, because ingest cannot store events without partitions.
-    partition::create_ahead(connection, &mut report).await?;
-    // Before anything is deleted, so that a failure deletes nothing.
-    let retentions = Retentions::read(connection, &settings.config).await?;
-    retention::apply(connection, settings, &retentions, &mut report).await?;
-    history::purge(connection, settings, &mut report).await?;
-    purge_tables(connection, settings, &mut report).await?;
+    let created = partition::create_ahead(connection, &mut run.report).await;
+    run.tolerate("partitions", created)?;
+    let now = run.begin_step().await?;
+    let applied = retention::apply(&mut run, now).await;
+    run.tolerate("retention", applied)?;
+    run.begin_step().await?;
+    let purged = history::purge(&mut run).await;
+    run.tolerate("history", purged)?;
+    run.begin_step().await?;
+    purge_tables(&mut run).await?;
+    let report = run.finish()?;
     if report.blocked == 0 {
         let late_after = MIN_LATE_AFTER.max(settings.interval * LATE_AFTER_INTERVALS);
         connection.run(statements::RECORD_COMPLETE_RUN, &[&late_after.as_secs_f64()]).await?;
@@ -80,28 +88,28 @@ async fn run_locked(connection: &Connection, settings: &Settings) -> Result<Repo
     Ok(report)
 }
 
-async fn purge_tables(
-    connection: &Connection,
-    settings: &Settings,
-    report: &mut Report,
-) -> Result<(), Error> {
-    connection.run(statements::FORGET_DAYS, &[]).await?;
-    report.tokens = connection.run(statements::PURGE_TOKENS, &[]).await?;
-    report.replay_requests = connection.run(statements::PURGE_REPLAYS, &[]).await?;
-    report.stale_instances = connection.run(statements::PURGE_INSTANCES, &[]).await?
-        + connection.run(statements::PURGE_LISTENERS, &[]).await?;
-    report.handshakes = connection.run(statements::PURGE_HANDSHAKES, &[]).await?;
-    if let Some(row) = connection.row(statements::PURGE_ACCOUNTS, &[]).await? {
-        report.sign_ins = u64::try_from(row.get::<_, i64>("ended")).unwrap_or(0);
+async fn purge_tables(run: &mut Progress<'_>) -> Result<(), Error> {
+    run.report.tokens = purge(run, statements::PURGE_TOKENS).await?;
+    run.report.replay_requests = purge(run, statements::PURGE_REPLAYS).await?;
+    run.report.stale_instances =
+        purge(run, statements::PURGE_INSTANCES).await? + purge(run, statements::PURGE_LISTENERS).await?;
+    run.report.handshakes = purge(run, statements::PURGE_HANDSHAKES).await?;
+    let accounts = run.connection.row(statements::PURGE_ACCOUNTS, &[]).await;
+    if let Some(row) = run.tolerate("accounts", accounts)? {
+        run.report.sign_ins = u64::try_from(row.get::<_, i64>("ended")).unwrap_or(0);
     }
-    connection.run(statements::PURGE_SEARCH, &[]).await?;
-    connection.run(statements::PURGE_DUPLICATES, &[]).await?;
-    connection.run(statements::CLEAR_ERASED_KEYS, &[]).await?;
-    connection.run(statements::PURGE_NOTICES, &[]).await?;
-    connection.run(statements::PURGE_TESTS, &[]).await?;
-    connection.run(statements::PURGE_INCIDENTS, &[]).await?;
-    if let Retention::For(kept) = settings.audit_retention {
-        report.audit = connection.run(statements::PURGE_AUDIT, &[&kept.as_secs_f64()]).await?;
+    purge(run, statements::CLEAR_ERASED_KEYS).await?;
+    purge(run, statements::PURGE_NOTICES).await?;
+    purge(run, statements::PURGE_TESTS).await?;
+    purge(run, statements::PURGE_INCIDENTS).await?;
+    if let Retention::For(kept) = run.settings.audit_retention {
+        let deleted = run.connection.run(statements::PURGE_AUDIT, &[&kept.as_secs_f64()]).await;
+        run.report.audit = run.tolerate("audit", deleted)?;
     }
     Ok(())
+}
+
+async fn purge(run: &mut Progress<'_>, sql: Sql) -> Result<u64, Error> {
+    let deleted = run.connection.run(sql, &[]).await;
+    run.tolerate(sql.name, deleted)
 }

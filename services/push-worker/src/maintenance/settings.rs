@@ -2,6 +2,10 @@
 
 use hooks_core::config::{Config, Retention};
 use std::time::Duration;
+use time::OffsetDateTime;
+
+/// A sixth of the default interval, so that a run with several slow steps ends before the next is due.
+const STEP_LIMIT: Duration = Duration::from_secs(600);
 
 /// Retention settings.
 #[derive(Debug, Clone)]
@@ -17,6 +21,10 @@ pub struct Settings {
     pub public_url: Option<String>,
     /// The time between runs.
     pub interval: Duration,
+    /// After this time, a step starts no further batch. One statement may take half of it.
+    pub step_limit: Duration,
+    /// The clock with which that of the database must agree.
+    pub clock: fn() -> OffsetDateTime,
 }
 
 impl From<&Config> for Settings {
@@ -28,6 +36,8 @@ impl From<&Config> for Settings {
             audit_retention: config.inspector.audit_retention,
             public_url: config.public_url.clone(),
             interval: config.push.maintenance_every,
+            step_limit: STEP_LIMIT,
+            clock: OffsetDateTime::now_utc,
         }
     }
 }

@@ -15,36 +15,29 @@ hooks_core::statements! {
     /// Creates and attaches the partition of one UTC day; false if it existed. Locks the parent table briefly.
     pub CREATE_PARTITION = "select hooks_relay.create_events_partition($1::date) as created";
     pub PARTITIONS = include_str!("store/partitions.sql");
+    /// Every source of the log.
+    pub SOURCES = "select source from hooks_relay.source_heads";
+    pub EXPIRED_DAYS = include_str!("store/expired_days.sql");
     pub SOURCES_OF_DAY = include_str!("store/sources_of_day.sql");
     pub NEEDED_BY_PUSH = include_str!("store/needed_by_push.sql");
     /// Whether a delivery of an event in [$1, $2) is unfinished. Checked again under the lock of a detached partition,
     /// because an operator may have replayed an event in the meantime.
     pub OPEN_DELIVERIES =
-        "select exists (
-         select from hooks_relay.deliveries d
-         where d.state in ('pending', 'processing') and d.received_at >= $1 and d.received_at < $2) as open";
+        "select exists (select from hooks_relay.deliveries where state = 'pending' and received_at >= $1 and received_at < $2)
+             or exists (select from hooks_relay.deliveries where state = 'processing' and received_at >= $1 and received_at < $2)
+             as open";
     pub LOCK_SOURCE_CURSORS = include_str!("store/lock_source_cursors.sql");
     pub EXPIRE_BACKLOG = include_str!("store/expire_backlog.sql");
     /// Announces on hooks.system that a subscription lost events.
     pub ANNOUNCE_EXPIRED = "select hooks_relay.append_system_event($1, 'backlog.expired', $2, $3, $4, $5) as number";
+    pub FIND_EXPIRED = include_str!("store/find_expired.sql");
     pub DELETE_EXPIRED = include_str!("store/delete_expired.sql");
     /// The last event of source $1 in the day [$2, $3) that arrived before $4, or null.
     pub LAST_BEFORE = "select hooks_relay.sequence_before($1, $2, $3, $4) as sequence";
     pub PURGE_DELIVERIES_OF_DELETED = include_str!("store/purge_deliveries_of_deleted.sql");
     pub PURGE_DUPLICATES_OF_DELETED = include_str!("store/purge_duplicates_of_deleted.sql");
     pub PURGE_SEARCH_OF_DELETED = include_str!("store/purge_search_of_deleted.sql");
-    pub PURGE_SEARCH = include_str!("store/purge_search.sql");
-    /// Deletes the bounds of days whose partition is gone. Keeps the newest day of each source (the row without a last
-    /// sequence), because appending events needs it.
-    pub FORGET_DAYS =
-        "delete from hooks_relay.event_days
-         where last_sequence is not null and to_regclass('hooks_relay.events_' || to_char(day, 'YYYYMMDD')) is null";
-    /// Deletes the bounds of one source's day after all its events were deleted. The day is [$3, $4).
-    pub FORGET_DAY =
-        "delete from hooks_relay.event_days
-         where source = $1 and day = $2 and last_sequence is not null
-             and not exists (select from hooks_relay.events
-                 where source = $1 and received_at >= $3 and received_at < $4)";
+    pub FORGET_DAY = include_str!("store/forget_day.sql");
     /// Deletes at most 5,000 deliveries that finished more than $1 seconds ago, with their attempts.
     pub PURGE_HISTORY =
         "delete from hooks_relay.deliveries
@@ -52,14 +45,6 @@ hooks_core::statements! {
              select id from hooks_relay.deliveries
              where created_at < now() - $1::float8 * interval '1 second'
                  and completed_at < now() - $1::float8 * interval '1 second' limit 5000))";
-    /// Deletes at most 5,000 finished deliveries of the day [$1, $2), whose events are gone. $3 is a source, or null
-    /// for all.
-    pub PURGE_DAY =
-        "delete from hooks_relay.deliveries
-         where id = any(array(
-             select id from hooks_relay.deliveries
-             where created_at >= $1 and received_at >= $1 and received_at < $2 and completed_at is not null
-                 and ($3::text is null or source = $3) limit 5000))";
     /// Deletes subscriptions that operators deleted longer than $1 seconds ago and that have no deliveries left.
     pub PURGE_SUBSCRIPTIONS =
         "delete from hooks_relay.push_subscriptions s
@@ -84,12 +69,6 @@ hooks_core::statements! {
              where place > 20)";
     /// Deletes audit rows older than $1 seconds.
     pub PURGE_AUDIT = "delete from hooks_relay.audit where at < now() - $1::float8 * interval '1 second'";
-    /// Duplicates are deleted together with the day of their event.
-    pub PURGE_DUPLICATES =
-        "delete from hooks_relay.duplicates d
-         where not exists (
-             select from hooks_relay.event_days e
-             where e.source = d.source and e.day = (d.received_at at time zone 'UTC')::date)";
     /// Clears the duplicate keys of erased events, once no `dedupe_window` reaches them.
     pub CLEAR_ERASED_KEYS = "select hooks_relay.clear_erased_keys()";
     /// Deletes rate limits of `hooks.system` events that have not been used for a day.

@@ -16,6 +16,7 @@ use hooks_testkit::process::{Launch, Signal};
 use hooks_testkit::{process, until};
 use std::path::Path;
 use std::time::Duration;
+use time::OffsetDateTime;
 
 const YAML: &str = "
 database_url: postgres://nobody@localhost/none
@@ -371,5 +372,95 @@ async fn worker_runs_maintenance_at_startup_or_reports_missing_privileges() {
         })
         .await;
         running.stop().await;
+    }
+}
+
+const OLD_AUDIT_ROW: &str =
+    "insert into audit (at, actor, action, subject) values ('2000-01-01', 'a', 'b', 'c')";
+
+#[tokio::test]
+async fn nothing_is_deleted_while_the_clocks_differ_by_an_hour() {
+    let db = TestDb::create().await;
+    store(&db, "short", "20 days", 1).await;
+    db.execute(OLD_AUDIT_ROW, &[]).await;
+    let connection = open(&db).await;
+    let clocks: [fn() -> OffsetDateTime; 2] = [
+        || OffsetDateTime::now_utc() + time::Duration::HOUR,
+        || OffsetDateTime::now_utc() - time::Duration::HOUR,
+    ];
+    for clock in clocks {
+        let failed = maintenance::run_once(&connection, &Settings { clock, ..settings() }).await;
+        assert!(matches!(failed, Err(Error::Clock { minutes: 59..=60 })), "{failed:?}");
+    }
+    assert!(db.query("select from last_maintenance", &[]).await.is_empty());
+    let report = run(&connection).await;
+    assert_eq!((report.partitions_dropped.len(), report.audit), (1, 1));
+}
+
+#[tokio::test]
+async fn failing_or_slow_step_does_not_stop_the_others() {
+    for fault in ["raise 'broken'", "perform pg_sleep(600)"] {
+        let db = TestDb::create().await;
+        for (source, age) in
+            [("short", "12 days"), ("render", "12 days"), ("kept", "12 days"), ("render", "10 days")]
+        {
+            store(&db, source, age, 1).await;
+        }
+        let script = format!(
+            "create function fault() returns trigger language plpgsql as $$ begin {fault}; end $$;
+             create trigger fault before delete on events for each row when (old.source = 'short')
+                 execute function fault();
+             alter table replay_requests rename to missing;
+             {OLD_AUDIT_ROW}"
+        );
+        db.client().await.batch_execute(&script).await.expect("faults");
+        let (connection, hurried) =
+            (open(&db).await, Settings { step_limit: Duration::from_secs(4), ..settings() });
+        // On a busy machine, healthy steps can reach this limit too.
+        until(TIMEOUT, "the other steps", async || {
+            assert!(maintenance::run_once(&connection, &hurried).await.is_err());
+            count(&db, "render").await == 0 && db.query("select from audit", &[]).await.is_empty()
+        })
+        .await;
+        assert_eq!(count(&db, "short").await, 1);
+        assert!(db.query("select from last_maintenance", &[]).await.is_empty());
+    }
+}
+
+#[tokio::test]
+async fn step_that_is_out_of_time_is_continued_by_the_next_run() {
+    let db = TestDb::create().await;
+    store(&db, "short", "20 days", 1).await;
+    db.execute(OLD_AUDIT_ROW, &[]).await;
+    let connection = open(&db).await;
+    let failed =
+        maintenance::run_once(&connection, &Settings { step_limit: Duration::ZERO, ..settings() }).await;
+    assert!(matches!(failed, Err(Error::OutOfTime)), "{failed:?}");
+    let report = run(&connection).await;
+    assert_eq!((report.partitions_dropped.len(), report.audit), (1, 0));
+}
+
+#[tokio::test]
+async fn last_day_of_a_quiet_source_is_forgotten_after_its_next_event() {
+    for other in ["kept", "render"] {
+        let db = TestDb::create().await;
+        store(&db, "short", "20 days", 2).await;
+        store(&db, other, "20 days", 1).await;
+        let rows = "update event_days set last_sequence = null;
+            insert into duplicates (source, sequence, received_at, count, latest)
+            select source, sequence, received_at, 1, '{}' from events where source = 'short';
+            insert into search_terms (source, slice, last_sequence, terms, format)
+            values ('short', -1, 2, '', 3), ('short', -1, 3, '', 3)";
+        db.client().await.batch_execute(rows).await.expect("rows");
+        let connection = open(&db).await;
+        let left = async |table: &str| {
+            db.query(&format!("select from {table} where source = 'short'"), &[]).await.len()
+        };
+        run(&connection).await;
+        assert_eq!((left("events").await, left("duplicates").await, left("event_days").await), (0, 0, 1));
+        db.execute("update event_days set last_sequence = 2 where source = 'short'", &[]).await;
+        store(&db, "short", "0 days", 1).await;
+        run(&connection).await;
+        assert_eq!((left("events").await, left("search_terms").await, left("event_days").await), (1, 1, 1));
     }
 }

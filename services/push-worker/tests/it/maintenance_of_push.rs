@@ -177,3 +177,32 @@ async fn erased_event_loses_its_duplicate_key_when_no_window_reaches_it() {
     run(&open(&rig.db).await).await;
     assert_eq!(with_key().await, "render/2");
 }
+
+#[tokio::test]
+async fn event_that_is_replayed_just_before_its_batch_is_deleted_stays() {
+    let rig = Rig::new().await;
+    store(&rig.db, "render", "9 days", 2).await;
+    store(&rig.db, "kept", "9 days", 1).await;
+    rig.subscribe("one", "http://127.0.0.1:9/").await;
+    let connection = rig.connection().await;
+    let claimed = only_claim(claim(&connection, &claim_request(1)).await.expect("a claim"));
+    record(&connection, final_failure(&claimed)).await;
+    rig.db.execute("update subscription_cursors set cursor = 2", &[]).await;
+    let url = rig.db.url_for("maintenance");
+    let (proxy, gate) = (Proxy::to_database(&url).await, Gate::closed());
+    proxy.hold_when(At::sql_with("for no key update"), gate.clone());
+    let held = hooks_push_worker::maintenance::open(&target(&proxy.url(&url))).await.expect("a session");
+    let replay = async {
+        until(crate::rig::TIMEOUT, "the batch to be chosen", async || gate.waiting() == 1).await;
+        deliveries::retry(&rig.operator().await, &tester(), &claimed.id).await.expect("replayed");
+        gate.open();
+    };
+    assert_eq!(tokio::join!(run(&held), replay).0.events, 1);
+    let left = rig.db.query_one("select sequence from events where source = 'render'", &[]).await;
+    assert_eq!(left.get::<_, i64>(0), 1);
+
+    // With nothing to delete, maintenance needs no lock.
+    let holder = rig.db.client().await;
+    holder.batch_execute("begin; select from subscription_cursors for update").await.expect("locked");
+    assert_eq!(run(&held).await.blocked, 0);
+}

@@ -9,13 +9,17 @@ expired as (
     update hooks_relay.deliveries d
     set state = 'failed', failure = 'expired', completed_at = clock_timestamp(), claim_token = null,
         claim_expires_at = null
-    where d.source = $1 and d.state in ('pending', 'processing') and d.received_at >= $2 and d.received_at < $3
+    where d.completed_at is null and d.id = any(array(
+        select (
+            select k.id from hooks_relay.deliveries k
+            where k.subscription_id = o.subscription_id and k.source = $1 and k.sequence = o.sequence)
+        from hooks_relay.open_deliveries($1, $2, $3) o))
     returning d.subscription_id
 ),
 jumped as (
     update hooks_relay.subscription_cursors c
     set cursor = l.sequence
-    from last l, (select subscription_id, cursor as before from hooks_relay.subscription_cursors) b
+    from last l, (select subscription_id, cursor as before from hooks_relay.subscription_cursors where source = $1) b
     where c.source = $1 and c.state <> 'deleted' and c.cursor < l.sequence and b.subscription_id = c.subscription_id
     returning c.subscription_id, b.before, c.cursor
 ),

@@ -6,7 +6,4 @@ select exists (
             select e.sequence from hooks_relay.events e
             where e.source = $1 and e.received_at >= $2 and e.received_at < $3
             order by e.sequence desc limit 1))
-    or exists (
-        select from hooks_relay.deliveries d
-        where d.source = $1 and d.state in ('pending', 'processing') and d.received_at >= $2 and d.received_at < $3)
-    as needed
+    or exists (select from hooks_relay.open_deliveries($1, $2, $3)) as needed

@@ -1,6 +1,6 @@
 -- Deletes the rows of the search index whose events are all gone, of source $1 before sequence $2 in the day $5, which
 -- is [$3, $4). A row has events of one block of 1,024, up to its `last_sequence`. A block that begins before the day
--- stays for purge_search.sql. The row with $2 stays, because the newest row tells the indexer where to continue.
+-- stays for forget_day.sql. The row with $2 stays, because the newest row tells the indexer where to continue.
 delete from hooks_relay.search_terms t
 where t.source = $1 and t.slice = any(array(select generate_series(-1, 63)::smallint)) and t.last_sequence < $2
     and t.last_sequence >= (
