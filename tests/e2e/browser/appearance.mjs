@@ -19,7 +19,8 @@ export const history = `
   union all select 'alive', 'push-worker', t, case when n between 700 and 730 then 0 else 1 end from day
   union all select 'pending', s.id, t, greatest(0, round((90 * sin(n / 230.0))::numeric)) from day, push_subscriptions s
   union all select 'oldest_due', s.id, t, greatest(0, 400 * sin(n / 230.0)) from day, push_subscriptions s
-  on conflict do nothing`.replace("insert into", `with day as (
+  on conflict do nothing;
+  update push_subscriptions set created_at = created_at - interval '1 day'`.replace("insert into", `with day as (
     select date_trunc('minute', now()) - make_interval(mins => 1440 - n) as t, n from generate_series(1, 1439) n
     where n not between 400 and 460)
   insert into`);

@@ -287,6 +287,54 @@ async fn administrator_lets_the_provider_replace_its_secret() {
     assert_eq!(audited, vec![("ada@example.com".to_owned(), "source:alpha".to_owned()); 2]);
 }
 
+#[tokio::test]
+async fn idle_subjects_write_no_samples_and_are_plotted_as_zero() {
+    let app = TestApp::open().await;
+    let mem = app.user("member", "mem@example.com", &["alpha"]).await;
+    app.store("alpha", "3 hours", &[Stored::default(); 3]).await;
+    let statement =
+        |name: &str| statements().into_iter().find(|sql| sql.name == name).expect("the statement").text;
+    let client = app.db.client().await;
+    // The inspector's own sampler must add no minutes.
+    let setup = "begin; lock table samples; revoke insert on samples from hooks_inspector; delete from samples;
+        insert into push_subscriptions (id, name, source, url, secret, created_by) values ('s', 's', 'alpha', 'u', '', '');
+        insert into subscription_cursors (subscription_id, source, cursor) values ('s', 'alpha', 3)";
+    client.batch_execute(setup).await.expect("a subscription");
+    // Six events arrive before the fourth minute, and are delivered before the fifth.
+    for (ago, head, cursor) in [(90, 3, 3), (5, 3, 3), (4, 3, 3), (3, 9, 3), (2, 9, 9), (1, 9, 9)] {
+        let take =
+            statement("samples::TAKE").replace("now()", &format!("(now() - interval '{ago} minutes')"));
+        let minute = format!(
+            "update source_heads set last_sequence = {head} where source = 'alpha';
+             update subscription_cursors set cursor = {cursor}; {take}"
+        );
+        client.batch_execute(&minute).await.expect("a sample");
+    }
+    client.batch_execute("commit").await.expect("commit");
+    let values =
+        |rows: Vec<tokio_postgres::Row>| rows.iter().map(|row| row.get("value")).collect::<Vec<f64>>();
+    let stored =
+        "select value from samples where subject = $1 and (series <> 'oldest_due' or value = 0) order by at";
+    assert_eq!(values(app.db.query(stored, &[&"alpha"]).await), [3.0, 3.0, 9.0]);
+    assert_eq!(values(app.db.query(stored, &[&"s"]).await), [6.0]);
+    let pending = app.db.query(statement("samples::READ"), &[&"pending", &"s", &std::time::UNIX_EPOCH]).await;
+    assert_eq!(values(pending), [0.0, 0.0, 0.0, 6.0, 0.0, 0.0]);
+
+    let line = async |path: &str, name: &str| -> Vec<f64> {
+        let body = app.get(As::Browser(&mem), path).await.json();
+        body[name].as_array().expect("points").iter().filter_map(|point| point["value"].as_f64()).collect()
+    };
+    for _ in 0..2 {
+        assert_eq!(line("/api/sources/alpha", "rate").await, [0.0, 0.0, 6.0, 0.0, 0.0]);
+        assert_eq!(line("/api/overview?span=hour", "ingest_rate").await, [0.0, 6.0, 0.0, 0.0]);
+        assert_eq!(app.get(As::Browser(&mem), "/api/sources").await.json()["items"][0]["last_hour"], 6);
+        // Nothing changes when maintenance deletes the oldest row.
+        app.db
+            .execute("delete from samples where subject = 'alpha' and at < now() - interval '1 hour'", &[])
+            .await;
+    }
+}
+
 /// While no sample is an hour old, events are counted from the first one of the source.
 #[tokio::test]
 async fn all_events_of_the_first_hour_are_counted() {

@@ -1,27 +1,14 @@
-//! Samples for plots, one per minute.
+//! Samples for plots, one per minute. Idle subjects have no rows, so the readers fill in their values.
 
 use hooks_core::db::{Connection, FromRow, StoreError};
 use time::{Duration, OffsetDateTime};
 
 hooks_core::statements! {
     TAKE = include_str!("samples_take.sql");
-    /// The series $1 of the subject $2 since $3, oldest first.
-    READ =
-        "select subject, at, value from hooks_relay.samples
-         where series = $1 and subject = $2 and at >= $3
-         order by at";
+    READ = include_str!("samples_read.sql");
     STEPS = include_str!("samples_steps.sql");
-    /// When the first sample of the series $1 since $3 was taken, for any of the subjects $2.
-    BEGINNING =
-        "select min((select min(at) from hooks_relay.samples where series = $1 and subject = name and at >= $3)) as at
-         from unnest($2::text[]) as name";
-    /// The first sample of the newest sequence since $1, for each of the sources $2.
-    FIRST =
-        "select h.source as subject, s.at, s.value
-         from unnest($2::text[]) as h (source)
-         cross join lateral (
-             select at, value from hooks_relay.samples where series = 'sequence' and subject = h.source and at >= $1
-             order by at limit 1) s";
+    BEGINNING = include_str!("samples_beginning.sql");
+    FIRST = include_str!("samples_first.sql");
     BACKLOG = include_str!("samples_backlog.sql");
 }
 
@@ -65,7 +52,7 @@ struct Beginning {
     at: Option<OffsetDateTime>,
 }
 
-/// The time of the first sample since `since`, if any of the subjects has one.
+/// The first sampled minute since `since` in which one of the subjects existed.
 pub async fn beginning(
     db: &Connection,
     series: &str,

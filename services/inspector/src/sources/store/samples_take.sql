@@ -4,6 +4,9 @@
 --
 -- The series `total` combines the subjects of a series, so that the overview's plots cost the same with any number of
 -- sources and subscriptions.
+--
+-- Idle subjects write nothing (ADR 32). The totals say in which minutes samples were taken. A gauge without a row in such
+-- a minute was 0. The counter `sequence` has a row before and after each change, and at least one.
 with taken (series, subject, value) as (
     select 'sequence', source, hooks_relay.count_events(source, 0, last_sequence)
     from hooks_relay.source_heads
@@ -28,21 +31,41 @@ with taken (series, subject, value) as (
     select 'listeners', source, count(*) from hooks_relay.listeners
     where seen_at > now() - interval '20 seconds' group by source
     union all
-    select 'rejected', h.source, count(r.id)
-    from hooks_relay.source_heads h
-    left join hooks_relay.rejected_requests r on r.source = h.source
-        and r.at >= date_trunc('minute', now()) - interval '1 minute' and r.at < date_trunc('minute', now())
-    group by h.source
+    select 'rejected', source, count(*) from hooks_relay.rejected_requests
+    where at >= date_trunc('minute', now()) - interval '1 minute' and at < date_trunc('minute', now())
+    group by source
     union all
     select 'alive', service, count(*) filter (where seen_at > now() - interval '30 seconds')
     from hooks_relay.service_instances group by service
+),
+previous as (
+    select max(at) as at from hooks_relay.samples where series = 'total' and subject = 'sequence' and at <= now()
+),
+changed as (
+    select t.subject, t.value, newest.value as before
+    from taken t
+    left join lateral (
+        select s.value from hooks_relay.samples s
+        where s.series = 'sequence' and s.subject = t.subject and s.at <= now()
+        order by s.at desc limit 1) newest on true
+    where t.series = 'sequence' and t.value is distinct from newest.value
+),
+written (series, subject, at, value) as (
+    select 'total', name, date_trunc('minute', now()),
+        coalesce(case name when 'oldest_due' then max(t.value) else sum(t.value) end, 0)
+    from unnest(array['sequence', 'pending', 'oldest_due', 'rejected']) as name
+    left join taken t on t.series = name
+    group by name
+    union all
+    select series, subject, date_trunc('minute', now()), value from taken
+    where series = 'alive' or series <> 'sequence' and value <> 0
+    union all
+    select 'sequence', subject, date_trunc('minute', now()), value from changed
+    union all
+    select 'sequence', subject, previous.at, before from changed, previous
+    where before is not null and previous.at is not null
 )
 insert into hooks_relay.samples (series, subject, at, value)
-select series, subject, date_trunc('minute', now()), value from taken
-union all
-select 'total', name, date_trunc('minute', now()),
-    coalesce(case name when 'oldest_due' then max(t.value) else sum(t.value) end, 0)
-from unnest(array['sequence', 'pending', 'oldest_due', 'rejected']) as name
-left join taken t on t.series = name
-group by name
+select series, subject, at, value from written
+where (select at from previous) is distinct from date_trunc('minute', now())
 on conflict do nothing
