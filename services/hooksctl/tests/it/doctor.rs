@@ -2,6 +2,7 @@
 
 use hooks_testkit::db::TestDb;
 use hooks_testkit::http::{exchange, request};
+use hooks_testkit::pg::{Cluster, Options};
 use hooks_testkit::port;
 use hooks_testkit::process::Output;
 use hooks_testkit::until;
@@ -53,6 +54,27 @@ async fn healthy_relay_has_no_problems() {
     assert_eq!(found["alive: ingest"].0, "ok", "{output:?}");
     assert_eq!(found["alive: push-worker"].0, "warn", "{output:?}");
     assert_eq!(output.code(), 0, "{output:?}");
+}
+
+#[tokio::test]
+async fn old_snapshot_of_another_role_is_named() {
+    // On a shared server, this would also age the transactions of other tests.
+    let cluster = Cluster::start(Options::default()).await;
+    let db = TestDb::on(&cluster).await;
+    let backup = db.client().await;
+    backup.batch_execute("set application_name = pg_dump").await.expect("a name");
+    backup.batch_execute("begin isolation level repeatable read; select 1").await.expect("a snapshot");
+    let url = db.url_for("maintenance");
+    let finding = async || {
+        let env = [("HOOKS_DATABASE_URL", url.as_str())];
+        findings(&hooks_testkit::process::run("hooksctl", &["doctor", "--json"], &env, b"").await)
+            .remove("old transaction")
+    };
+    assert_eq!(finding().await, None);
+    let traffic = "do $$ begin for n in 1..10000 loop perform pg_current_xact_id(); commit; end loop; end $$";
+    db.client().await.batch_execute(traffic).await.expect("transactions");
+    let (state, detail) = finding().await.expect("a finding");
+    assert!(state == "warn" && detail.contains("`pg_dump`"), "{detail}");
 }
 
 #[tokio::test]

@@ -9,7 +9,7 @@ use crate::database::migrations::OLDEST_SERVER;
 use crate::database::sources::summaries;
 use crate::database::{failed, store, target, url};
 use crate::discovery::DevFolder;
-use crate::output::{latency, rfc3339};
+use crate::output::{latency, printable, rfc3339};
 use anyhow::Result;
 use hooks_core::Config;
 use hooks_core::config::Listen;
@@ -45,6 +45,7 @@ pub async fn examine(config: Option<&Config>, args: &Args, report: &mut Report) 
     let took = latency(started.elapsed());
     server(&connection, &target.describe(), &took, report).await?;
     compare_clock(&connection, report).await?;
+    old_transaction(&connection, report).await?;
     listen(config, args, &target, report).await?;
     match check_schema(&connection).await.map_err(failed)? {
         SchemaState::Fits => {
@@ -115,6 +116,22 @@ async fn compare_clock(connection: &Connection, report: &mut Report) -> Result<(
     let sent_at = Instant::now();
     let row = connection.query_one("select clock_timestamp()", &[]).await.map_err(failed)?;
     report.add(clock::compare("clock", "the database's", row.get(0), sent_at))
+}
+
+/// Reports an old snapshot. While it lasts, every claim reads the dead rows of all deliveries since.
+async fn old_transaction(connection: &Connection, report: &mut Report) -> Result<()> {
+    let Some(row) = connection.row(store::OLD_TRANSACTION, &[]).await.map_err(failed)? else { return Ok(()) };
+    let (pid, later): (i32, i32) = (row.get("pid"), row.get("later"));
+    let (role, application): (&str, &str) = (row.get("role"), row.get("application_name"));
+    let age = match row.get("xact_start") {
+        Some(at) => format!("since {}", rfc3339(at)),
+        None => format!("while {later} others ran"),
+    };
+    let detail = format!(
+        "process {pid} (role {role}, application `{application}`) has kept a transaction open {age}. Push gets slower \
+         until it ends. Wait if it is a backup, or end it with `select pg_terminate_backend({pid})`"
+    );
+    report.add(Finding::warning("old transaction", printable(&detail)))
 }
 
 /// Reports sources that stored an event while the database's clock was ahead. A source's times never fall.

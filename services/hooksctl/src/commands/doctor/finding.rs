@@ -87,7 +87,8 @@ impl Finding {
             "deliveries" => "Deliveries",
             "alerts" => "Alerts",
             "requests" | "unknown sources" => "Requests",
-            "database" | "writable" | "durability" | "clock" | "listen" | "schema" | "timeline" => "Database",
+            "database" | "writable" | "durability" | "clock" | "listen" | "schema" | "timeline"
+            | "old transaction" => "Database",
             _ => "Services",
         }
     }

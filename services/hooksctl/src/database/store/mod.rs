@@ -44,6 +44,7 @@ hooks_core::statements! {
              and exists (select from hooks_relay.managed_sources)
          order by service";
     pub LIST_SOURCES = include_str!("list_sources.sql");
+    pub OLD_TRANSACTION = include_str!("old_transaction.sql");
     pub DAYS = include_str!("days.sql");
     /// One page of a source's day, with the stored and the actual hash of each body. The server computes the hashes, so
     /// that large bodies do not cross the network. Erased events have no hash.
