@@ -19,8 +19,8 @@ insert into audit (at, actor, action, subject) values (now() - interval '69 days
 insert into samples (series, subject, at, value)
 select 'sequence', source, at, extract(epoch from at)
 from fixture.sources, generate_series(date_trunc('minute', now()) - interval '8 days', now() - interval '1 minute', '1 minute') at
--- One source has no samples for the last two hours.
-where source <> 'theta' or at < now() - interval '2 hours'
+-- One source has no samples yet.
+where source <> 'theta'
 union all
 select 'total', subject, at, 7 from unnest(array['sequence', 'pending', 'oldest_due', 'rejected']) subject,
     generate_series(date_trunc('minute', now()) - interval '8 days', now() - interval '1 minute', '1 minute') at
