@@ -52,7 +52,7 @@ create table hooks_relay.push_subscriptions (
 );
 -- `hooksctl push apply` finds subscriptions by name. The name of a deleted one can be used again.
 create unique index push_subscriptions_name on hooks_relay.push_subscriptions (name) where deleted_at is null;
-create index push_subscriptions_by_source on hooks_relay.push_subscriptions (source);
+create index push_subscriptions_deleted on hooks_relay.push_subscriptions (deleted_at) where deleted_at is not null;
 
 -- The status of a subscription. Every claim and every operator's action locks this row first, which serializes them.
 create table hooks_relay.subscription_cursors (
@@ -107,7 +107,7 @@ create table hooks_relay.subscription_cursors (
     backoff_seconds float8 not null default 0
 ) with (fillfactor = 50, autovacuum_vacuum_scale_factor = 0, autovacuum_vacuum_threshold = 2000);
 -- Finds the subscriptions that a new event concerns. No index may contain `cursor`, which changes with every claim.
-create index subscription_cursors_by_source on hooks_relay.subscription_cursors (source) where filter_id is null;
+create index subscription_cursors_by_source on hooks_relay.subscription_cursors (source, filter_id);
 create index subscription_cursors_filtered on hooks_relay.subscription_cursors (subscription_id)
     where filter_id is not null;
 
