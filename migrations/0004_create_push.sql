@@ -57,7 +57,8 @@ create unique index push_subscriptions_name on hooks_relay.push_subscriptions (n
 create table hooks_relay.subscription_cursors (
     subscription_id text collate "C" primary key references hooks_relay.push_subscriptions (id) on delete cascade,
     source text not null,
-    -- The last sequence that got a delivery or was skipped.
+    -- Every event up to this sequence got a delivery or was skipped. A later one can have a delivery too: after a replay,
+    -- or because it was tried first (ADR 21).
     cursor bigint not null check (cursor >= 0),
     state text not null default 'active' check (state in ('active', 'paused', 'disabled', 'deleted')),
     state_reason text,
@@ -86,6 +87,9 @@ create table hooks_relay.subscription_cursors (
     last_error text,
     -- The last success that followed a failure, or was the first one.
     recovered_at timestamptz,
+    -- When to probe a receiver that is down, and whether the last probe failed. They apply only with `failing_since`.
+    probe_at timestamptz,
+    probe_failed bool not null default false,
 
     -- The window (ADR 21): how many requests may be in flight now, and why it was last reduced.
     window_size int not null default 10 check (window_size >= 1),
@@ -105,6 +109,8 @@ create table hooks_relay.subscription_cursors (
 create index subscription_cursors_by_source on hooks_relay.subscription_cursors (source) where filter_id is null;
 create index subscription_cursors_filtered on hooks_relay.subscription_cursors (subscription_id)
     where filter_id is not null;
+create index subscription_cursors_to_probe on hooks_relay.subscription_cursors (probe_at)
+    where probe_at is not null and failing_since is not null and state = 'active';
 
 -- Deliveries and attempts ---------------------------------------------------------------------------------------------
 

@@ -78,7 +78,8 @@ grant select on hooks_relay.subscription_backlog to PREFIX_inspector;
 -- Not `state`, `source` or `filter_id`: only operators resume a subscription or change its source or filter.
 grant select, update (cursor, last_claimed_at, last_new_at, rate_left, rate_at, caught_up_at, last_attempt_succeeded,
         consecutive_failures, failing_since, last_failure_at, last_status, last_error, recovered_at, window_size,
-        window_reason, window_version, baseline_seconds, baseline_failures, baseline_until, backoff_until, backoff_seconds)
+        window_reason, window_version, baseline_seconds, baseline_failures, baseline_until, backoff_until, backoff_seconds,
+        probe_at, probe_failed)
     on hooks_relay.subscription_cursors
     to PREFIX_push_worker;
 grant select, insert, update on hooks_relay.deliveries to PREFIX_push_worker, PREFIX_inspector;

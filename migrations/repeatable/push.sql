@@ -33,7 +33,9 @@ where s.resign and s.signing = 'hooks' and s.deleted_at is null;
 create or replace view hooks_relay.subscription_backlog as
 select c.subscription_id,
     case when c.filter_id is not null and c.caught_up_at > statement_timestamp() - interval '5 seconds' then 0
-        when c.cursor < h.last_sequence then hooks_relay.count_after(c.source, c.cursor)
+        when c.cursor < h.last_sequence then greatest(0, hooks_relay.count_after(c.source, c.cursor) - (
+            select count(*) from hooks_relay.deliveries d
+            where d.subscription_id = c.subscription_id and d.source = c.source and d.sequence > c.cursor and not d.erased))
         else 0 end as behind
 from hooks_relay.subscription_cursors c
 left join hooks_relay.source_heads h on h.source = c.source;
@@ -242,8 +244,8 @@ begin
         recorded_at, 'replay', true
     from hooks_relay.subscription_cursors c
     -- Subscriptions that have not reached the event get it when they do.
-    where c.source = source_name and c.state <> 'deleted' and c.cursor >= event_sequence
-        and (c.filter_id is null or exists (
+    where c.source = source_name and c.state <> 'deleted'
+        and (c.filter_id is null and c.cursor >= event_sequence or exists (
             select from hooks_relay.deliveries m
             where m.subscription_id = c.subscription_id and m.source = source_name and m.sequence = event_sequence))
     order by c.subscription_id

@@ -25,6 +25,7 @@ async fn main() {
     receiver.respond_elsewhere_with(move |request| match (request.method(), request.path()) {
         ("GET", "/ledger") => Script::status(200).body(shared.lock().clone()),
         ("PUT", "/control") => control(&behaviour, request),
+        ("OPTIONS", _) => Script::status(behaviour.status.load(Ordering::Relaxed)),
         _ => {
             shared.lock().push_str(&line(request));
             let status = behaviour.status.load(Ordering::Relaxed);

@@ -4,6 +4,7 @@ use crate::APPLICATION;
 use crate::attempt::config::{LiveConfig, WorkerConfig};
 use crate::attempt::deliver::Deliverer;
 use crate::attempt::network::Network;
+use crate::attempt::probes::{self, Prober};
 use crate::attempt::script::Scripts;
 use crate::attempt::sender::HttpSender;
 use crate::attempt::test_requests::{self, Tester};
@@ -286,7 +287,15 @@ impl Parts {
             keyring: self.keyring.clone(),
             sources: self.sources.clone(),
         });
+        let prober = Arc::new(Prober {
+            network: self.network.clone(),
+            pool: pool.clone(),
+            config: config.clone(),
+            keyring: self.keyring.clone(),
+            sources: self.sources.clone(),
+        });
         skeleton.tasks.extend([
+            tokio::spawn(probes::run(prober, shutdown.clone())),
             filtering.start(new_events, listen.clone(), shutdown.clone()),
             tokio::spawn(scan::run(
                 pool.clone(),

@@ -130,6 +130,9 @@ impl Subscription {
         if self.kind.rejects(request, run.is_outage.load(Ordering::Relaxed)) {
             return (Duration::ZERO, 500);
         }
+        if head.starts_with("options ") {
+            return (Duration::ZERO, 405);
+        }
         if let Err(problem) = self.accept(run, head, body) {
             run.fail(format!("{}: {problem} in {head:?}", self.ledger.name));
         }

@@ -23,7 +23,7 @@ export async function receiver(status) {
     const chunks = [];
     request.on("data", (chunk) => chunks.push(chunk));
     request.on("end", () => {
-      got.push({ headers: request.headers, body: Buffer.concat(chunks).toString() });
+      if (request.method !== "OPTIONS") got.push({ headers: request.headers, body: Buffer.concat(chunks).toString() });
       response.writeHead(self.status).end(self.text);
     });
   });

@@ -40,6 +40,7 @@ export async function start(name, port, program, args, options = {}) {
 export async function receiver(respond = () => [200]) {
   const requests = [];
   const port = await listen(createServer(async (request, response) => {
+    if (request.method === "OPTIONS") return response.writeHead(405).end();
     const body = await text(request).catch(() => undefined);
     if (body === undefined) return;
     const received = { url: request.url, headers: request.headers, body };

@@ -52,6 +52,7 @@ let handlers = deploy();
 const chat = [];
 const server = createServer(async (request, response) => {
   if (request.url === "/chat") response.end(String(chat.push(JSON.parse(await text(request)))));
+  else if (handlers && request.method === "OPTIONS") response.writeHead(405).end();
   else if (handlers) handlers[request.url](request, response);
   else response.writeHead(502).end();
 }).listen(0, "127.0.0.1");

@@ -190,6 +190,15 @@ async fn outage_is_reported_once_and_recovery_restarts_the_backlog() {
 
 #[tokio::test]
 async fn event_that_is_still_rejected_after_a_recovery_is_no_new_outage() {
+    assert_no_new_outage(Script::status(500)).await;
+}
+
+#[tokio::test]
+async fn event_that_crashes_the_handler_after_a_recovery_is_no_new_outage() {
+    assert_no_new_outage(Script::close()).await;
+}
+
+async fn assert_no_new_outage(failure: Script) {
     let relay = Relay::start(API_KEY_SOURCE).await;
     fail(&relay, 1, &[]).await;
     relay
@@ -197,7 +206,7 @@ async fn event_that_is_still_rejected_after_a_recovery_is_no_new_outage() {
         .execute(&format!("update subscription_cursors set failing_since = now() - {SIX_MINUTES}"), &[])
         .await;
     system_events(&relay, "subscription.failing").await;
-    relay.receiver.respond_in_turn("/shop", [Script::status(200), Script::status(500)]);
+    relay.receiver.respond_in_turn("/shop", [Script::status(200), failure]);
     relay.store("door", &[], b"{}").await;
     relay
         .wait_for(

@@ -107,7 +107,7 @@ pub struct Ended {
     pub error: Option<String>,
     pub error_kind: Option<ErrorKind>,
     is_script_error: bool,
-    retry_after: Option<Duration>,
+    pub retry_after: Option<Duration>,
     /// The beginning of the body.
     pub response: Vec<u8>,
     signature: Option<SignatureRenewal>,
@@ -199,6 +199,7 @@ pub async fn deliver(deliverer: &Deliverer, mut job: Job) -> Report {
         subscription: job.subscription,
         was_healthy: job.was_healthy,
         is_script_error: ended.is_script_error,
+        retry_after: ended.retry_after,
         sample: job.ticket.filter(|_| ended.sent).zip(Some(sample)),
         slot: job.slot,
     }))
@@ -328,6 +329,16 @@ pub async fn send(network: &Network, composed: Composed<'_>, destination: Destin
     Some(responded(&network.clock, &response, body))
 }
 
+/// Sends a probe. Fails if it ends before its request.
+pub async fn probe(network: &Network, subscription: &PreparedSubscription) -> Result<Ended, Ended> {
+    let shape = subscription.shape.as_ref().map_err(|error| Ended::unsendable(&error.message))?;
+    let destination = resolve(network, subscription).await?;
+    let composed = Composed { outgoing: shape.probe(), shape, config: &subscription.config, token: None };
+    send(network, composed, destination)
+        .await
+        .ok_or_else(|| Ended::unsendable(SendError::Withheld.to_string()))
+}
+
 /// `body` is the part of the response that may be stored.
 fn responded(clock: &Clock, response: &Response, body: Vec<u8>) -> Ended {
     let outcome = Outcome::from_status(response.status);
@@ -339,7 +350,9 @@ fn responded(clock: &Clock, response: &Response, body: Vec<u8>) -> Ended {
         status: Some(response.status),
         error: (outcome != Outcome::Succeeded)
             .then(|| format!("the receiver responded with status {}", response.status)),
-        retry_after: retry_after.and_then(|value| backoff::retry_after(value, clock.now())),
+        retry_after: retry_after
+            .and_then(|value| backoff::retry_after(value, clock.now()))
+            .map(|wait| wait.min(backoff::MAX_RETRY_AFTER)),
         response: body,
         error_kind: None,
         is_script_error: false,

@@ -7,7 +7,7 @@ use crate::limits::window::{Sample, Ticket};
 use crate::store::{Claimed, Fetched, Row};
 use hooks_api::SubscriptionId;
 use std::sync::Arc;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 use time::OffsetDateTime;
 
 /// A claimed delivery with everything that is needed to send it.
@@ -67,6 +67,7 @@ pub struct Finished {
     pub was_healthy: bool,
     /// Whether the row's error comes from the script, and so can quote the event.
     pub is_script_error: bool,
+    pub retry_after: Option<Duration>,
     /// For the window. None without a request.
     pub sample: Option<(Ticket, Sample)>,
     pub slot: Slot,

@@ -9,6 +9,7 @@ pub mod job;
 pub mod network;
 pub mod outcome;
 pub mod outgoing;
+pub mod probes;
 pub mod renewal;
 pub mod script;
 pub mod sender;

@@ -2,16 +2,17 @@
 
 use crate::attempt::credentials::{Credentials, Token};
 use crate::attempt::sender::Outgoing;
+use bytes::Bytes;
 use hooks_api::FieldError;
 use hooks_api::push::settings::Settings;
 use hooks_core::event::Event;
 use hooks_core::{ExposeSecret as _, Secret};
 use hooks_http1::Request;
-use hooks_outgoing::{Draft, Label, Plan, Signing};
+use hooks_outgoing::{Draft, Label, Plan, Signing, USER_AGENT};
 use hooks_verify::Locations;
 use hooks_verify::mask::Secrets;
 use time::OffsetDateTime;
-use url::Url;
+use url::{Position, Url};
 
 /// How to build and authenticate the requests of a subscription.
 #[derive(Debug)]
@@ -98,6 +99,16 @@ impl Shape {
         let finished = draft.finish(&self.event(event), &self.plan, bearer, label, now);
         let (url, request) = finished.map_err(|error| error.to_string())?;
         Ok(Outgoing { url, request, tls: self.credentials.tls.clone(), erasure_check: None })
+    }
+
+    /// A request without an event, a signature or credentials in headers, so that no handler can mistake it for a delivery.
+    pub fn probe(&self) -> Outgoing {
+        let url = self.plan.url.clone();
+        let target = url[Position::BeforePath..Position::AfterQuery].to_owned();
+        let mut request =
+            Request { method: "OPTIONS".to_owned(), target, headers: Vec::new(), body: Bytes::new() };
+        request.add("User-Agent", USER_AGENT);
+        Outgoing { url, request, tls: self.credentials.tls.clone(), erasure_check: None }
     }
 
     /// The secrets in a request besides those of [`Credentials`]: the sender's, and the signing secret, which some schemes

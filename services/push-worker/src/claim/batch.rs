@@ -7,7 +7,7 @@ use crate::limits::window::Windows;
 use crate::store::{self, Claimed, Fetched, Lease, Pick, Picked, Quota, Reclaimed, StoredSubscription, Take};
 use hooks_api::SubscriptionId;
 use hooks_core::db::{Connection, Transaction};
-use std::collections::{HashMap, HashSet};
+use std::collections::HashMap;
 use std::time::{Duration, Instant};
 use uuid::Uuid;
 
@@ -55,8 +55,8 @@ pub struct Batch {
     pub loaded: Vec<StoredSubscription>,
     /// By source and sequence. The event of a claim is missing only if it no longer exists.
     pub events: HashMap<(String, i64), Fetched>,
-    /// The subscriptions that were still active after the time `confirmed`.
-    pub active: HashSet<SubscriptionId>,
+    /// The subscriptions that were still active after the time `confirmed`, with their cursors.
+    pub active: HashMap<SubscriptionId, i64>,
     pub confirmed: Instant,
     /// The subscriptions that may have more to send.
     pub unfinished: Vec<(SubscriptionId, Again)>,
@@ -144,6 +144,9 @@ async fn take(
     tokens: &mut Vec<Uuid>,
 ) -> Result<(), tokio_postgres::Error> {
     reclaim(connection, request, quotas, batch, tokens).await?;
+    for quota in quotas.iter_mut().filter(|quota| quota.limit > 0 && quota.picked.is_turn_of_newest()) {
+        quota.picked.has_due |= store::put_newest_first(connection, &quota.picked).await?;
+    }
     let unknown: Vec<&SubscriptionId> =
         quotas.iter().filter(|quota| !is_known(&quota.picked)).map(|quota| &quota.picked.id).collect();
     let take = Take { lease: &request.lease, quotas, to_load: &unknown, inline: request.inline };
@@ -231,7 +234,7 @@ impl Batch {
             subscriptions: HashMap::new(),
             loaded: Vec::new(),
             events: HashMap::new(),
-            active: HashSet::new(),
+            active: HashMap::new(),
             confirmed: Instant::now(),
             unfinished: Vec::new(),
             failed: None,
@@ -240,21 +243,23 @@ impl Batch {
 
     /// Keeps the subscriptions, and notes which of them may have more to send.
     fn keep(&mut self, quotas: Vec<Quota>) {
-        // For each subscription: how many it got, its newest event, and its open requests.
-        let mut got: HashMap<&SubscriptionId, (usize, i64, usize)> = HashMap::new();
+        // For each subscription: how many it got, and its open requests.
+        let mut got: HashMap<&SubscriptionId, (usize, usize)> = HashMap::new();
         for claim in &self.claims {
-            let (count, sequence, in_flight) = got.entry(&claim.subscription).or_default();
-            (*count, *sequence, *in_flight) =
-                (*count + 1, claim.sequence.max(*sequence), (*in_flight).max(claim.in_flight as usize));
+            let (count, in_flight) = got.entry(&claim.subscription).or_default();
+            (*count, *in_flight) = (*count + 1, (*in_flight).max(claim.in_flight as usize));
         }
         for Quota { picked, window, limit, is_limited_by_script } in quotas {
-            let (count, sequence, in_flight) = got.get(&picked.id).copied().unwrap_or_default();
-            let has_more = picked.has_due || picked.has_more && sequence < picked.newest;
+            let (count, in_flight) = got.get(&picked.id).copied().unwrap_or_default();
+            let cursor = self.active.get(&picked.id).copied().unwrap_or(picked.cursor);
+            let has_more = picked.has_due || picked.has_more && cursor < picked.newest;
             // The queue of scripts puts such a subscription on the work list when it has room.
             let waits_for_script = is_limited_by_script && count >= limit;
             if has_more && !waits_for_script {
                 let of_rate = picked.rate.and_then(|rate| Duration::try_from_secs_f32(rate.recip()).ok());
                 let wait = match of_rate {
+                    // The cursor has only passed events that had a delivery already, so no result will follow.
+                    _ if count == 0 && cursor > picked.cursor => Some(Duration::ZERO),
                     _ if count > 0 && in_flight >= window => None,
                     _ if count > 0 && (of_rate.is_none() || count == MAX_EACH) => Some(Duration::ZERO),
                     Some(interval) => Some(interval.clamp(HELD_BACK / 10, HELD_BACK * 10)),

@@ -58,7 +58,7 @@ fn job(
     let picked = batch.subscriptions.get(id);
     let slot = slots.take(id, picked.is_some_and(|picked| picked.last_attempt_succeeded), claim.is_alone());
     let Some((picked, subscription)) =
-        picked.zip(subscriptions.get(id)).filter(|_| batch.active.contains(id))
+        picked.zip(subscriptions.get(id)).filter(|_| batch.active.contains_key(id))
     else {
         return Err(Report::Unsent(claim, slot).into());
     };

@@ -4,6 +4,7 @@
 
 use crate::attempt::config::LiveConfig;
 use crate::attempt::job::Finished;
+use crate::attempt::outcome::is_down;
 use crate::store::{self, Claimed, Health, LastFailure, Suppressed};
 use crate::work::list::WorkList;
 use crate::work::verdict::Verdict;
@@ -59,17 +60,25 @@ impl HealthUpdate {
             })),
             _ => None,
         };
-        // A recovery has given this delivery a new cycle, and the receiver rejects it although it accepts others. As a new outage,
+        // A recovery has given this delivery a new cycle, and it fails again although the receiver accepts others. As a new outage,
         // it would cause another alert and get another cycle after each good event, without end.
         let is_caused_by_event = finished.was_healthy
             && claim.attempts > claim.spent
             && !claim.replayed
-            && row.status.is_some_and(|status| !(200..300).contains(&status));
+            && row.sent
+            && row.outcome != Outcome::Succeeded
+            // With a known kind of network error, the event has not reached the handler.
+            && row.error_kind.is_none();
         Some(Self {
             subscription: claim.subscription.clone(),
             source: claim.source.clone(),
             outcome: (!is_caused_by_event).then_some(row.outcome),
-            last: LastFailure { status: row.status, error },
+            last: LastFailure {
+                status: row.status,
+                error,
+                is_down: is_down(row.outcome, row.status),
+                retry_after: finished.retry_after,
+            },
             failed,
         })
     }
@@ -165,7 +174,9 @@ fn health_by_subscription(batch: &[HealthUpdate]) -> Vec<(SubscriptionId, Health
         if outcome == Outcome::Succeeded {
             *health = Health { succeeded: true, ..Health::default() };
         } else {
-            (health.failures, health.last) = (health.failures + 1, result.last.clone());
+            let retry_after = health.last.retry_after.max(result.last.retry_after);
+            health.last = LastFailure { retry_after, ..result.last.clone() };
+            health.failures += 1;
         }
     }
     by_subscription.into_iter().map(|(id, health)| (id.clone(), health)).collect()

@@ -4,7 +4,8 @@ use super::claimed::Claimed;
 use super::events::Fetched;
 use super::{
     CANCEL, CANCEL_ERASED, CLAIM_DUE, CONFIRM, DISABLE, Error, FAIL_UNSENT, FAN_OUT, FETCH_NEW, GIVE_BACK,
-    GIVE_BACK_UNKNOWN, LOAD_SUBSCRIPTIONS, LOCK_CURSORS, PICK, RECLAIM, WITH_WORK, failing,
+    GIVE_BACK_UNKNOWN, LOAD_SUBSCRIPTIONS, LOCK_CURSORS, NEWEST_UNTRIED, PICK, PUT_FIRST, RECLAIM, WITH_WORK,
+    failing,
 };
 use crate::work::window::{Baseline, Window};
 use futures_util::future::join_all;
@@ -13,7 +14,7 @@ use hooks_api::{DeliveryId, FailureReason, SubscriptionId, WindowReason};
 use hooks_core::day::Day;
 use hooks_core::db::{Connection, FromRow, Transaction, transaction};
 use hooks_core::ids;
-use std::collections::{BTreeMap, HashSet};
+use std::collections::{BTreeMap, HashMap};
 use std::time::{Duration, Instant};
 use time::OffsetDateTime;
 use tokio_postgres::Statement;
@@ -92,6 +93,12 @@ impl Picked {
         self.last_attempt_succeeded && !self.failing
     }
 
+    /// True after every second pause for no response, because each pause increases the window's version by one.
+    pub fn is_turn_of_newest(&self) -> bool {
+        let has_paused = self.window_reason == Some(WindowReason::NoResponse) && self.backoff_seconds > 0.0;
+        has_paused && !self.ordered && self.window_version % 2 == 0
+    }
+
     /// The stored window. Its pause is over, or the subscription would not have been selected.
     pub fn window(&self) -> Window {
         let span = |seconds: f64| Duration::try_from_secs_f64(seconds.min(86_400.0)).unwrap_or_default();
@@ -157,8 +164,8 @@ pub struct Taken {
     pub loaded: Vec<StoredSubscription>,
     /// The events of new deliveries, with rare exceptions. Not those of deliveries that existed before.
     pub events: Vec<Fetched>,
-    /// The subscriptions that were active after the commit (L8).
-    pub active: HashSet<SubscriptionId>,
+    /// The subscriptions that were active after the commit (L8), with their cursors.
+    pub active: HashMap<SubscriptionId, i64>,
 }
 
 /// The subscriptions that have something to send.
@@ -187,6 +194,19 @@ pub async fn pick(
     let picked =
         rows.iter().filter(|row| row.get::<_, Option<&str>>("id").is_some()).map(Picked::try_from_row);
     Ok((picked.collect::<Result<_, _>>()?, others.unwrap_or_default()))
+}
+
+/// Lets the claim that follows begin with the newest untried event. Returns false if there is none that may start now.
+pub async fn put_newest_first(connection: &Connection, picked: &Picked) -> Result<bool, Error> {
+    let Some(row) = connection.row(NEWEST_UNTRIED, &[&picked.id, &picked.newest]).await? else {
+        return Ok(false);
+    };
+    let (source, sequence, day): (&str, i64, Day) = (row.get("source"), row.get("sequence"), row.get("day"));
+    let (statement, id) = (connection.statement_for_day(PUT_FIRST, day).await?, &new_ids(1)[0]);
+    Ok(connection
+        .execute(&statement, &[&picked.id, &source, &sequence, id, &day.start(), &day.end()])
+        .await?
+        > 0)
 }
 
 /// A prepared statement with its parameters. It is sent when it is first polled.
@@ -346,13 +366,13 @@ pub async fn reclaim(
     }))
 }
 
-/// Returns the subscriptions whose claims may be sent now.
+/// Returns the subscriptions whose claims may be sent now, with their cursors.
 pub async fn confirm(
     connection: &Connection,
     subscriptions: &[&SubscriptionId],
-) -> Result<HashSet<SubscriptionId>, Error> {
+) -> Result<HashMap<SubscriptionId, i64>, Error> {
     let rows = connection.rows(CONFIRM, &[&subscriptions]).await?;
-    Ok(rows.iter().map(|row| row.get("subscription_id")).collect())
+    Ok(rows.iter().map(|row| (row.get("subscription_id"), row.get("cursor"))).collect())
 }
 
 /// Returns unsent claims. The result is how many were still valid.

@@ -23,6 +23,9 @@ pub struct Health {
 pub struct LastFailure {
     pub status: Option<u16>,
     pub error: Option<String>,
+    /// Whether the receiver is to be probed.
+    pub is_down: bool,
+    pub retry_after: Option<Duration>,
 }
 
 /// Updates the health of receivers, and disables the subscriptions that have failed for too long. Returns those that have
@@ -38,10 +41,13 @@ pub async fn update_health(
     let statuses: Vec<Option<i32>> =
         health.iter().map(|(_, health)| health.last.status.map(i32::from)).collect();
     let errors: Vec<Option<&str>> = health.iter().map(|(_, health)| health.last.error.as_deref()).collect();
+    let down: Vec<bool> = health.iter().map(|(_, health)| health.last.is_down).collect();
+    let waits: Vec<Option<f64>> =
+        health.iter().map(|(_, health)| health.last.retry_after.map(|wait| wait.as_secs_f64())).collect();
     transaction(connection, async {
         connection.rows(LOCK_CURSORS, &[&ids]).await?;
-        let params: [&(dyn ToSql + Sync); 6] =
-            [&ids, &succeeded, &failures, &statuses, &errors, &disable_after.as_secs_f64()];
+        let params: [&(dyn ToSql + Sync); 8] =
+            [&ids, &succeeded, &failures, &statuses, &errors, &disable_after.as_secs_f64(), &down, &waits];
         let mut recovered = Vec::new();
         for row in connection.rows(UPDATE_HEALTH, &params).await? {
             let id: SubscriptionId = row.get("subscription_id");

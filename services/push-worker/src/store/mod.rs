@@ -5,6 +5,7 @@ mod claims;
 mod events;
 mod filters;
 mod health;
+mod probes;
 mod results;
 mod test_requests;
 
@@ -12,7 +13,7 @@ pub use claimed::Claimed;
 pub use claims::{Lease, Pick, Picked, Quota, Reclaimed, StoredSubscription, Take, Taken};
 pub use claims::{
     cancel, cancel_erased, confirm, disable_unusable, fail_unsent, give_back, give_back_unknown, pick,
-    reclaim, take, with_work,
+    put_newest_first, reclaim, take, with_work,
 };
 pub use events::{Fetched, LargeBody, fetch_body, fetch_events, is_erased};
 pub use filters::{
@@ -20,6 +21,7 @@ pub use filters::{
     pass_events,
 };
 pub use health::{Health, LastFailure, failing_longest, report_incident, save_windows, update_health};
+pub use probes::{Probe, finish_probe, start_probes};
 pub use results::{Recorded, Row, record};
 pub use test_requests::{FinishedTest, Test, finish_test, postpone_test, start_tests};
 
@@ -39,17 +41,22 @@ const FETCH_NEW: DaySql = DaySql {
     name: "store::FETCH_NEW",
     text: |events| format!(include_str!("fetch_new.sql"), events = events),
 };
+const PUT_FIRST: DaySql = DaySql {
+    name: "store::PUT_FIRST",
+    text: |events| format!(include_str!("put_first.sql"), events = events),
+};
 /// The statements that read one partition of `events`. Only tests read the list.
-pub const DAY_STATEMENTS: &[DaySql] = &[FAN_OUT, FETCH_EVENTS, FETCH_NEW];
+pub const DAY_STATEMENTS: &[DaySql] = &[FAN_OUT, FETCH_EVENTS, FETCH_NEW, PUT_FIRST];
 
 hooks_core::statements! {
     PICK = include_str!("pick.sql");
     WITH_WORK = include_str!("with_work.sql");
     LOAD_SUBSCRIPTIONS = include_str!("load_subscriptions.sql");
     CLAIM_DUE = include_str!("claim_due.sql");
+    NEWEST_UNTRIED = include_str!("newest_untried.sql");
     RECLAIM = include_str!("reclaim.sql");
     /// Which of the subscriptions $1 are active. Runs after a claim was committed, right before sending (L8).
-    CONFIRM = "select subscription_id from hooks_relay.subscription_cursors
+    CONFIRM = "select subscription_id, cursor from hooks_relay.subscription_cursors
          where subscription_id = any($1) and state = 'active'";
     FETCH_BODY = "select body, erased_at is not null as is_erased from hooks_relay.events
          where source = $1 and sequence = $2 and received_at = $3";
@@ -94,6 +101,8 @@ hooks_core::statements! {
         "select name, extract(epoch from now() - failing_since)::float8 as seconds
          from hooks_relay.failing_subscriptions order by failing_since limit 100";
     REPORT_INCIDENT = "select hooks_relay.report_incident($1, $2) as reported";
+    START_PROBES = include_str!("start_probes.sql");
+    FINISH_PROBE = include_str!("finish_probe.sql");
     START_TESTS = include_str!("start_tests.sql");
     POSTPONE_TEST = "update hooks_relay.subscription_tests set started_at = null where id = $1";
     FINISH_TEST =

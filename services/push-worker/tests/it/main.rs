@@ -11,6 +11,7 @@ mod ledger;
 mod maintenance;
 mod maintenance_of_push;
 mod outcomes;
+mod probes;
 mod processes;
 mod receivers;
 mod reload;

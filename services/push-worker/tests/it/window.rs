@@ -3,13 +3,14 @@
 use crate::rig::*;
 use hooks_api::push::settings::NewSubscription;
 use hooks_inspector::push::subscriptions;
+use hooks_push_worker::store::Claimed;
 use hooks_testkit::gate::Gate;
 use hooks_testkit::receiver::{Receiver, Script};
 use hooks_testkit::until;
 use serde_json::json;
 use std::time::Duration;
 
-async fn wait_for(rig: &Rig, condition: &str) {
+pub async fn wait_for(rig: &Rig, condition: &str) {
     let sql = format!("select exists (select from subscription_cursors where {condition})");
     until(TIMEOUT, condition, async || rig.db.query_one(&sql, &[]).await.get::<_, bool>(0)).await;
 }
@@ -125,4 +126,73 @@ async fn wn6_broken_receiver_gets_ten_new_events_per_second() {
         rig.db.execute(&format!("update subscription_cursors set {change}"), &[]).await;
         assert_eq!(claim_up_to(&connection, 100).await.len(), expected, "{change}");
     }
+}
+
+#[tokio::test]
+async fn wn7_events_that_crash_the_handler_do_not_block_a_good_one() {
+    let scenario = async |filter| {
+        let (rig, receiver) = (Rig::new().await, Receiver::start().await);
+        receiver.respond_with("/", |request| match request.header("x-hooks-sequence") {
+            Some("101") => Script::status(200),
+            _ => Script::close(),
+        });
+        let mut new = NewSubscription::new("one", SOURCE, &receiver.url("/"));
+        new.settings.r#where = filter;
+        rig.subscribe_with(new).await;
+        rig.many_events(101).await;
+        let workers = [rig.worker("").await, rig.worker("").await];
+        until(TIMEOUT, "the good event", async || rig.count("delivered").await == 1).await;
+        futures_util::future::join_all(workers.map(Worker::stop)).await;
+    };
+    tokio::join!(scenario(None), scenario(Some(json!("n>=0"))));
+}
+
+/// Claims as if a pause for `reason` had just ended.
+async fn claim_after_pause(rig: &Rig, reason: &str) -> Claimed {
+    let pause = "update subscription_cursors
+        set window_size = 1, window_reason = $1, backoff_seconds = 60, window_version = window_version + 1, failing_since = now()";
+    rig.db.execute(pause, &[&reason]).await;
+    let connection = rig.claiming_session().await;
+    let claimed = only_claim(claim(&connection, &claim_request(10)).await.expect("a claim"));
+    assert_eq!(claim_up_to(&connection, 10).await, [], "the window is full");
+    claimed
+}
+
+#[tokio::test]
+async fn wn8_only_pauses_for_no_response_alternate_between_oldest_and_newest() {
+    for (reason, ordered, expected) in [
+        ("no_response", false, [1, 9, 2, 8]),
+        ("no_response", true, [1, 2, 3, 4]),
+        ("rate_limited", false, [1, 2, 3, 4]),
+    ] {
+        let rig = Rig::new().await;
+        let mut new = NewSubscription::new("one", SOURCE, "http://127.0.0.1:9/");
+        new.settings.ordered = ordered;
+        rig.subscribe_with(new).await;
+        rig.many_events(9).await;
+        let connection = rig.connection().await;
+        for sequence in expected {
+            let claimed = claim_after_pause(&rig, reason).await;
+            assert_eq!(claimed.sequence, sequence, "{reason}, ordered: {ordered}");
+            record(&connection, if ordered { success(&claimed) } else { retryable(&claimed) }).await;
+        }
+    }
+}
+
+#[tokio::test]
+async fn wn9_event_that_was_tried_first_is_counted_and_sent_once() {
+    let rig = Rig::new().await;
+    rig.subscribe("one", "http://127.0.0.1:9/").await;
+    rig.many_events(2).await;
+    rig.db.execute("update subscription_cursors set window_version = 1", &[]).await;
+    let connection = rig.claiming_session().await;
+    for (sequence, pending) in [(2, 2_i64), (1, 1)] {
+        let claimed = claim_after_pause(&rig, "no_response").await;
+        let counted = rig.db.query_one("select pending::bigint from failing_subscriptions", &[]).await;
+        assert_eq!((claimed.sequence, counted.get(0)), (sequence, pending));
+        record(&connection, success(&claimed)).await;
+    }
+    rig.many_events(1).await;
+    let passed = claim(&connection, &claim_request(10)).await.expect("a claim");
+    assert_eq!(only_claim(passed).sequence, 3, "the claim that only passes event 2 is repeated at once");
 }

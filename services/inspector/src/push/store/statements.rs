@@ -25,7 +25,7 @@ hooks_core::statements! {
     pub(crate) RESET_WINDOW =
         "update hooks_relay.subscription_cursors
          set backoff_until = null, backoff_seconds = 0, window_version = window_version + 1, window_size = 10,
-             window_reason = null, baseline_seconds = null, baseline_failures = null, baseline_until = null
+             window_reason = null, baseline_seconds = null, baseline_failures = null, baseline_until = null, probe_at = null
          where subscription_id = $1";
     pub(crate) DELETE_SUBSCRIPTION = include_str!("delete_subscription.sql");
     pub(crate) LIST_SUBSCRIPTIONS = include_str!("list_subscriptions.sql");
