@@ -275,8 +275,8 @@ begin
         recorded_at, 'replay', true
     from hooks_relay.subscription_cursors c
     -- Subscriptions that have not reached the event get it when they do.
-    where c.source = source_name and c.state <> 'deleted' and c.cursor >= event_sequence
-        and (c.filter_id is null or exists (
+    where c.source = source_name and c.state <> 'deleted'
+        and (c.filter_id is null and c.cursor >= event_sequence or exists (
             select from hooks_relay.deliveries m
             where m.subscription_id = c.subscription_id and m.source = source_name and m.sequence = event_sequence))
     order by c.subscription_id
