@@ -141,6 +141,8 @@ create table hooks_relay.deliveries (
     -- Claims whose lease expired without a result (L11).
     lost_claims int not null default 0 check (lost_claims >= 0),
     replayed bool not null default false,
+    -- An administrator has replayed the event to a subscription of another source.
+    from_other_source bool not null default false,
     failure text check (failure in ('exhausted', 'gone', 'expired', 'lost_claims')),
     created_at timestamptz not null default now(),
     completed_at timestamptz,
@@ -178,6 +180,7 @@ create index deliveries_lost on hooks_relay.deliveries (subscription_id, claim_e
 -- For listing and retrying failed deliveries.
 create index deliveries_failed on hooks_relay.deliveries (id) where state = 'failed';
 create index deliveries_failed_by_subscription on hooks_relay.deliveries (subscription_id, id) where state = 'failed';
+create index deliveries_from_other_sources on hooks_relay.deliveries (source, subscription_id) where from_other_source;
 -- For purging history, which reads only old rows.
 create index deliveries_created on hooks_relay.deliveries using brin (created_at)
     with (autosummarize = on, pages_per_range = 16);

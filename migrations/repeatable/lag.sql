@@ -80,9 +80,7 @@ create or replace function hooks_relay.subscription_lag(of_id text default null,
         from (
             select c from hooks_relay.subscription_cursors c where c.subscription_id = of_id
             union all
-            select c from hooks_relay.push_subscriptions s
-            join hooks_relay.subscription_cursors c on c.subscription_id = s.id
-            where s.source = of_source
+            select c from hooks_relay.subscription_cursors c where c.source = of_source
             union all
             select c from hooks_relay.subscription_cursors c
             left join hooks_relay.source_heads h on h.source = c.source

@@ -184,12 +184,20 @@ $$;
 create or replace trigger delete_attempts after delete on hooks_relay.deliveries
 for each row execute function hooks_relay.delete_attempts();
 
+-- The subscriptions that can have deliveries of a source's events: its own, and those to which one was replayed.
+create or replace function hooks_relay.subscriptions_reached_by(source_name text) returns table (subscription_id text)
+    language sql stable as $$
+    select c.subscription_id from hooks_relay.subscription_cursors c where c.source = source_name
+    union
+    select d.subscription_id from hooks_relay.deliveries d where d.source = source_name and d.from_other_source
+$$;
+
 -- The unfinished deliveries of a source's events that arrived in [low, high), for retention. Each state has its own
 -- index, so deliveries of other sources and pending ones of other times add no cost.
 create or replace function hooks_relay.open_deliveries(source_name text, low timestamptz, high timestamptz)
     returns table (subscription_id text, sequence bigint) language sql stable as $$
     select c.subscription_id, d.sequence
-    from hooks_relay.subscription_cursors c
+    from hooks_relay.subscriptions_reached_by(source_name) c
     cross join lateral (
         (select d.sequence from hooks_relay.deliveries d
         where d.subscription_id = c.subscription_id and d.state = 'pending' and d.received_at >= low and d.received_at < high
@@ -198,7 +206,6 @@ create or replace function hooks_relay.open_deliveries(source_name text, low tim
         (select d.sequence from hooks_relay.deliveries d
         where d.subscription_id = c.subscription_id and d.state = 'processing' and d.received_at >= low and d.received_at < high
         order by d.claim_expires_at)) d
-    where c.source = source_name
 $$;
 
 -- Redelivery on a provider's request ----------------------------------------------------------------------------------

@@ -27,7 +27,7 @@ pub async fn read(context: &RequestContext, period: Period) -> Result<(Overview,
     let (mut rejected, mut workers) = (Vec::new(), Vec::new());
     if visible == VisibleSources::All {
         pending = series::values(&db, TOTAL, "pending", span, Aggregate::Max).await?;
-        oldest = series::values(&db, TOTAL, "oldest_due", span, Aggregate::Max).await?;
+        oldest = series::values(&db, TOTAL, "lag_seconds", span, Aggregate::Max).await?;
         rejected = series::values(&db, TOTAL, "rejected", span, Aggregate::Mean).await?;
         workers = series::values(&db, "alive", "push-worker", span, Aggregate::Min).await?;
         backlog = Some(samples::backlog(&db).await?);

@@ -22,10 +22,10 @@ from fixture.sources, generate_series(date_trunc('minute', now()) - interval '8 
 -- One source has no samples yet.
 where source <> 'theta'
 union all
-select 'total', subject, at, 7 from unnest(array['sequence', 'pending', 'oldest_due', 'rejected']) subject,
+select 'total', subject, at, 7 from unnest(array['sequence', 'pending', 'lag_seconds', 'rejected']) subject,
     generate_series(date_trunc('minute', now()) - interval '8 days', now() - interval '1 minute', '1 minute') at
 union all
-select series, id, at, 7 from fixture.subscriptions, unnest(array['pending', 'oldest_due']) series,
+select series, id, at, 7 from fixture.subscriptions, unnest(array['pending', 'lag_seconds']) series,
     generate_series(date_trunc('minute', now()) - interval '8 days', now() - interval '1 minute', '1 minute') at;
 insert into service_instances (id, service, version, config_hash, started_at, seen_at)
 select gen_random_uuid(), 'ingest', '1', 'x', now(), now() from generate_series(1, 20);

@@ -314,7 +314,7 @@ async fn idle_subjects_write_no_samples_and_are_plotted_as_zero() {
     let values =
         |rows: Vec<tokio_postgres::Row>| rows.iter().map(|row| row.get("value")).collect::<Vec<f64>>();
     let stored =
-        "select value from samples where subject = $1 and (series <> 'oldest_due' or value = 0) order by at";
+        "select value from samples where subject = $1 and (series <> 'lag_seconds' or value = 0) order by at";
     assert_eq!(values(app.db.query(stored, &[&"alpha"]).await), [3.0, 3.0, 9.0]);
     assert_eq!(values(app.db.query(stored, &[&"s"]).await), [6.0]);
     let pending = app.db.query(statement("samples::READ"), &[&"pending", &"s", &std::time::UNIX_EPOCH]).await;

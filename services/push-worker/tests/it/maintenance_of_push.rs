@@ -4,8 +4,10 @@ use crate::maintenance::{count, open, run, store, target};
 use crate::rig::{
     Rig, claim, claim_request, claim_up_to, final_failure, only_claim, record, retryable, success, tester,
 };
+use hooks_api::events::{PushTargets, ReplayTargets};
+use hooks_api::push::settings::NewSubscription;
 use hooks_core::db::{ConnectionOptions, connect};
-use hooks_inspector::push::{deliveries, subscriptions};
+use hooks_inspector::push::{deliveries, event_replay, subscriptions};
 use hooks_testkit::gate::Gate;
 use hooks_testkit::proxy::{At, Proxy};
 use hooks_testkit::until;
@@ -33,6 +35,23 @@ async fn backlog_of_a_paused_subscription_expires_after_the_limit_and_is_reporte
     assert_eq!(claim_up_to(&rig.connection().await, 10).await.len(), 3, "the rest is delivered");
     let kept = run(&open(&rig.db).await).await;
     assert_eq!((kept.events, count(&rig.db, "render").await), (0, 3), "open deliveries keep their events");
+}
+
+#[tokio::test]
+async fn event_stays_until_its_replay_to_another_source_has_ended() {
+    let rig = Rig::new().await;
+    store(&rig.db, "render", "9 days", 2).await;
+    let id = rig.subscribe_with(NewSubscription::new("one", "hooks.system", "http://127.0.0.1:9/")).await;
+    let targets = ReplayTargets { push: PushTargets::Only(vec![id]), listeners: false };
+    event_replay::replay_event(&rig.operator().await, &tester(), "render", 1, &targets)
+        .await
+        .expect("replayed");
+    run(&open(&rig.db).await).await;
+    assert_eq!(count(&rig.db, "render").await, 1);
+    let connection = rig.connection().await;
+    record(&connection, success(&claim_up_to(&connection, 1).await[0])).await;
+    let report = run(&open(&rig.db).await).await;
+    assert_eq!((count(&rig.db, "render").await, report.deliveries), (0, 1));
 }
 
 #[tokio::test]

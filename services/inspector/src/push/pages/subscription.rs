@@ -47,7 +47,7 @@ async fn view(
     let id: &str = &subscription.id;
     let span = series::span(&db, "pending", &[id], period).await?;
     let pending = series::values(&db, "pending", id, span, Aggregate::Max).await?;
-    let waiting = series::values(&db, "oldest_due", id, span, Aggregate::Max).await?;
+    let waiting = series::values(&db, "lag_seconds", id, span, Aggregate::Max).await?;
     let of_subscription = DeliveryFilter {
         subscription: Some((&subscription.id, &subscription.source)),
         limit: RECENT_ROWS,

@@ -32,7 +32,7 @@ select s.id, s.source,
     case when r.id is not null then r.has_secrets or s.updated_at > now() - interval '10 seconds' end as renews_signatures
 from hooks_relay.push_subscriptions s
 join hooks_relay.subscription_cursors c on c.subscription_id = s.id
-left join hooks_relay.renewing_subscriptions r on r.id = s.id and ($1 is null or r.source = $1)
+left join hooks_relay.renewing_subscriptions r on r.id = s.id
 left join lag l on l.subscription_id = s.id
-where ($1::text is null or s.source = $1) and (s.id = $2 or ($2::text is null and s.deleted_at is null))
+where ($1::text is null or c.source = $1) and (s.id = $2 or ($2::text is null and s.deleted_at is null))
 order by s.name, s.id

@@ -2,9 +2,9 @@
 -- cycle, a pending one becomes due now, and a missing one is created with the id $2. Changes nothing if the delivery is
 -- being sent, or if an ordered subscription has not reached the event yet.
 insert into hooks_relay.deliveries as d (id, subscription_id, source, sequence, received_at, state, next_attempt_at,
-    due_reason,
-    replayed)
-select $2::text, $1::text, $3::text, $4::bigint, $5::timestamptz, 'pending', clock_timestamp(), 'replay', true
+    due_reason, replayed, from_other_source)
+select $2::text, $1::text, $3::text, $4::bigint, $5::timestamptz, 'pending', clock_timestamp(), 'replay', true,
+    $3 <> (select source from hooks_relay.push_subscriptions where id = $1)
 where not exists (
     select from hooks_relay.push_subscriptions s
     join hooks_relay.subscription_cursors c on c.subscription_id = s.id

@@ -1,5 +1,5 @@
 -- Takes this minute's samples: for each source its number of events and the requests rejected in the previous minute,
--- for each subscription its backlog and the age of its oldest due delivery, for each service its running processes. The
+-- for each subscription its lag in events and in seconds, for each service its running processes. The
 -- minute is part of the key, so only one process writes.
 --
 -- The series `total` combines the subjects of a series, so that the overview's plots cost the same with any number of
@@ -13,7 +13,7 @@ with taken (series, subject, value) as (
     union all
     select v.series, l.subscription_id, v.value
     from hooks_relay.subscription_lag() l,
-        lateral (values ('pending', l.events), ('oldest_due', greatest(0, extract(epoch from now() - l.oldest_at)))) v (series, value)
+        lateral (values ('pending', l.events), ('lag_seconds', greatest(0, extract(epoch from now() - l.oldest_at)))) v (series, value)
     union all
     select 'listeners', source, count(*) from hooks_relay.listeners
     where seen_at > now() - interval '20 seconds' group by source
@@ -39,8 +39,8 @@ changed as (
 ),
 written (series, subject, at, value) as (
     select 'total', name, date_trunc('minute', now()),
-        coalesce(case name when 'oldest_due' then max(t.value) else sum(t.value) end, 0)
-    from unnest(array['sequence', 'pending', 'oldest_due', 'rejected']) as name
+        coalesce(case name when 'lag_seconds' then max(t.value) else sum(t.value) end, 0)
+    from unnest(array['sequence', 'pending', 'lag_seconds', 'rejected']) as name
     left join taken t on t.series = name
     group by name
     union all

@@ -12,7 +12,8 @@ expired as (
     where d.completed_at is null and d.id = any(array(
         select (
             select k.id from hooks_relay.deliveries k
-            where k.subscription_id = o.subscription_id and k.source = $1 and k.sequence = o.sequence)
+            where k.subscription_id = o.subscription_id and k.source = $1 and k.sequence = o.sequence
+                and k.received_at >= $2 and k.received_at < $3)
         from hooks_relay.open_deliveries($1, $2, $3) o))
     returning d.subscription_id
 ),
@@ -27,7 +28,9 @@ skipped as (
     select j.subscription_id, (
         select count(*) from hooks_relay.events e
         where e.source = $1 and e.received_at >= $2 and e.received_at < $3 and e.sequence > j.before
-            and e.erased_at is null) as events
+            and e.erased_at is null and not exists (
+                select from hooks_relay.deliveries d
+                where d.subscription_id = j.subscription_id and d.source = $1 and d.sequence = e.sequence)) as events
     from jumped j
 )
 select subscription_id, sum(deliveries)::bigint as deliveries, sum(events)::bigint as events

@@ -4,7 +4,7 @@
 delete from hooks_relay.deliveries
 where id = any(array(
     select d.id
-    from hooks_relay.subscription_cursors c
+    from hooks_relay.subscriptions_reached_by($1) c
     cross join lateral (
         select d.id from hooks_relay.deliveries d
         where d.subscription_id = c.subscription_id and d.source = $1 and d.sequence between $5 and $2
@@ -15,5 +15,4 @@ where id = any(array(
                 offset 0)
         offset 0
     ) d
-    where c.source = $1
     limit 5000))
