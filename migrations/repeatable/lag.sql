@@ -56,15 +56,27 @@ create or replace function hooks_relay.subscription_lag(of_id text default null,
                 when not exists (
                     select from hooks_relay.service_instances
                     where service = 'push-worker' and seen_at > now() - interval '30 seconds') then 'workers'
-                when c.backoff_until > now() then 'receiver'
-                when c.rate_left < 1 and extract(epoch from now() - c.rate_at) < 1 + 1 / s.rate then 'rate'
+                when c.backoff_until > now() - interval '5 seconds' then 'receiver'
+                when c.rate_left < 1 and extract(epoch from now() - c.rate_at) < 1 + 1 / s.rate
+                    and usual.seconds * s.rate < r.window_size then 'rate'
                 -- A window is not full between a result and the next claim.
-                when r.in_flight >= r.window_size or c.window_full_at > now() - interval '5 seconds'
+                when r.in_flight >= r.window_size or extract(epoch from now() - c.window_full_at) < 5 + usual.seconds
                     or c.failing_since is not null and (s.ordered or r.capacity_for_new is not null)
                     then case when s.ordered then 'order' else 'receiver' end
                 when 'transform' = any(s.encrypted_names) then 'script'
                 else 'workers' end
-            from hooks_relay.push_subscriptions s, hooks_relay.subscription_capacity r
+            from hooks_relay.push_subscriptions s, hooks_relay.subscription_capacity r, (
+                -- How long the receiver took for ten recent events.
+                select coalesce(avg((
+                    select a.duration_ms from hooks_relay.attempts a
+                    where a.delivery_id = recent.id order by a.number desc limit 1)), 0) / 1000 as seconds
+                from (
+                    select d.id from hooks_relay.deliveries d
+                    where d.subscription_id = c.subscription_id and d.source = c.source and d.sequence <= coalesce((
+                        select p.sequence from hooks_relay.deliveries p
+                        where p.subscription_id = c.subscription_id and p.state = 'processing'
+                        order by p.claim_expires_at limit 1), c.cursor)
+                    order by d.sequence desc limit 10) recent) usual
             where s.id = c.subscription_id and r.subscription_id = c.subscription_id) end,
         case when n.should_send and (n.behind > 0 or n.due > 0) then (
             select least(r.capacity, n.due + case when r.ordered and n.open > 0 then 0
