@@ -284,3 +284,37 @@ async fn erasure_removes_the_entries_that_the_indexer_is_writing() {
     tokio::join!(erase(&app, &admin, &[1]), finish);
     assert_eq!(events_in_index(&app).await, BTreeSet::from([2]));
 }
+
+#[tokio::test]
+async fn indexer_waits_for_the_end_of_a_burst_and_search_misses_nothing() {
+    let app = TestApp::open().await;
+    let admin = app.admin_token().await;
+    let client = app.db.client().await;
+    client.batch_execute("select pg_advisory_lock(7523094288207667817)").await.expect("the indexer's lock");
+    store(&app, "alpha", "1 hour", &[json!({"phone": "tel1"}), json!({"phone": "tel2"})]).await;
+    // At every look, the indexer sees a million more events, however slow this machine is.
+    let burst = "create sequence looks;
+        alter table source_heads rename to real_heads;
+        create view hooks_relay.source_heads as
+            select source, last_received_at, last_sequence + case
+                when source = 'alpha' and current_setting('application_name') = 'hooks-inspector index'
+                then 1000000 * nextval('looks') else 0 end as last_sequence
+            from real_heads;
+        grant select on source_heads to public;
+        grant usage on looks to public";
+    client.batch_execute(burst).await.expect("a burst");
+    let looks = async || app.db.query_one("select last_value from looks", &[]).await.get::<_, i64>(0);
+    until(Duration::from_secs(20), "the indexer to see the burst", async || looks().await >= 2).await;
+    client.batch_execute("select pg_advisory_unlock_all()").await.expect("unlocked");
+    // A round that indexes looks twice.
+    let enough = looks().await + 3;
+    until(Duration::from_secs(20), "further rounds", async || looks().await >= enough).await;
+    assert_eq!(events_in_index(&app).await, BTreeSet::new());
+    assert_eq!(search(&app, &admin, "tel2").await, [2]);
+
+    let end = "create or replace view hooks_relay.source_heads as
+        select source, last_received_at, last_sequence from real_heads";
+    client.batch_execute(end).await.expect("the end of the burst");
+    app.indexed().await;
+    assert_eq!(search(&app, &admin, "tel2").await, [2]);
+}

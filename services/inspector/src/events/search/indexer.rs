@@ -1,6 +1,7 @@
 //! Fills the search index, in one process at a time. It reads committed events and writes to a table that ingest never
 //! uses. If it is late, searches read the newest events themselves.
 
+use super::bursts::Bursts;
 use super::postings::{Postings, block_end};
 use crate::events::search;
 use crate::events::store::index::{self, Among};
@@ -52,6 +53,7 @@ pub async fn run(state: State, target: Target, mut hint: watch::Receiver<u64>, s
 async fn work(state: &State, target: &Target, hint: &mut watch::Receiver<u64>) -> Result<(), StoreError> {
     let db = connect(target, &ConnectionOptions::service("hooks-inspector index")).await?;
     let (mut more, mut saw_all_at) = (true, Instant::now());
+    let mut bursts = Bursts::new(Instant::now());
     loop {
         hint.mark_unchanged();
         // Notifications cause ten rounds per second, whose cost must not grow with the number of idle sources.
@@ -59,8 +61,13 @@ async fn work(state: &State, target: &Target, hint: &mut watch::Receiver<u64>) -
         if std::mem::take(&mut more) || saw_all_at.elapsed() >= LOOK_EVERY {
             (among, saw_all_at) = (Among::All, Instant::now());
         }
+        let sources = index::behind(&db, among).await?;
+        if bursts.should_wait(sources.iter().map(|behind| (&*behind.source, behind.newest)), Instant::now()) {
+            tokio::time::sleep(LOOK_EVERY).await;
+            continue;
+        }
         // One block per source in turn, so that a busy source does not delay the others.
-        for behind in index::behind(&db, among).await? {
+        for behind in sources {
             let began = Instant::now();
             if transaction(&db, index_block(state, &db, &behind.source)).await? {
                 more = true;
@@ -68,6 +75,7 @@ async fn work(state: &State, target: &Target, hint: &mut watch::Receiver<u64>) -
             }
         }
         if !more {
+            bursts.caught_up();
             let _ = tokio::time::timeout(LOOK_EVERY, hint.changed()).await;
             tokio::time::sleep(GATHER).await;
         }

@@ -1,6 +1,7 @@
 //! Searches events by any value, and by any condition that filters have. The index contains hashes, so its matches are
 //! only candidates. Each one is compared with the event before it is shown.
 
+mod bursts;
 pub mod completion;
 pub mod indexer;
 pub mod lookup;

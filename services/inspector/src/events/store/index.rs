@@ -92,6 +92,7 @@ pub async fn try_lock(db: &Connection) -> Result<bool, StoreError> {
 pub struct Unindexed {
     pub source: String,
     pub indexed: i64,
+    pub newest: i64,
 }
 
 /// The sources to look at. Each costs two index look-ups.

@@ -1,6 +1,6 @@
 -- Sources with events that are not indexed yet. The newest row of the index is a piece, or belongs to the first
 -- slice. $1 is a source, or null for all. With $2, only sources with an event in the last ten seconds.
-select h.source, coalesce(i.last_sequence, 0) as indexed
+select h.source, coalesce(i.last_sequence, 0) as indexed, h.last_sequence as newest
 from hooks_relay.source_heads h
 left join lateral (
     select max(newest.last_sequence) as last_sequence
