@@ -11,6 +11,7 @@ use crate::report::{Report, Values, counted};
 use hooks_testkit::until;
 use std::fmt;
 use std::net::SocketAddr;
+use std::slice;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
@@ -80,6 +81,9 @@ pub async fn run(options: &Options) {
         };
         report.compare(&shape.to_string(), &options.sides(), measure).await;
     }
+    // On a new database each time, so that no round inherits unindexed events.
+    let measure = async |folder: &String| with_all_services(&Relay::from_build(folder).await, seconds).await;
+    report.compare("64 connections, all services", &options.builds(), measure).await;
     let sides = [("8 sources".to_owned(), FULL), ("1 source".to_owned(), ONE_SOURCE)];
     let measure = async |shape: &Shape| with_ingest(relay, *shape, seconds).await;
     report.compare("64 connections, 8 sources against 1", &sides, measure).await;
@@ -108,6 +112,22 @@ pub async fn with_ingest(relay: &Relay, shape: Shape, seconds: Duration) -> Valu
     let meter = relay.meter(&[("ingest", &services)]).await;
     let values = meter.end(accepted(&addresses, shape, &None, seconds).await).await;
     for service in &services {
+        stop(service).await;
+    }
+    values
+}
+
+/// The other services have no listener, subscription or open page, so this shows what their background work costs.
+async fn with_all_services(relay: &Relay, seconds: Duration) -> Values {
+    let mut services = Vec::new();
+    for name in ["ingest", "subscribe", "push-worker", "inspector"] {
+        services.push((name, relay.start(&format!("hooks-{name}")).await));
+    }
+    let address = services[0].1.address().await;
+    let measured: Vec<_> = services.iter().map(|(name, service)| (*name, slice::from_ref(service))).collect();
+    let meter = relay.meter(&measured).await;
+    let values = meter.end(accepted(&[address], ONE_SOURCE, &None, seconds).await).await;
+    for (_, service) in &services {
         stop(service).await;
     }
     values
