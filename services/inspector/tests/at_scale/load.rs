@@ -104,7 +104,7 @@ async fn index(db: &TestDb) {
 }
 
 /// Runs statements separated by empty lines. Triggers are off; the inserted rows satisfy all foreign keys.
-async fn run(db: &TestDb, statements: &str) {
+pub async fn run(db: &TestDb, statements: &str) {
     let client = db.client().await;
     let settings = "set session_replication_role = replica; set synchronous_commit = off; set jit = off;
         set maintenance_work_mem = '256MB'; set work_mem = '64MB'; set timezone = 'UTC'";

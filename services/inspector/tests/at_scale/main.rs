@@ -2,6 +2,7 @@
 //! PostgreSQL logs the plan of every statement, so new statements are checked, too. It limits pages, partitions and
 //! scans. Times are only printed. `.ci/run scale` runs it.
 
+mod aged;
 mod bounds;
 mod load;
 mod plans;
@@ -11,23 +12,20 @@ mod test_app;
 mod walk;
 
 use crate::test_app::{As, Browser, TestApp};
-use hooks_inspector::http::access::Access;
-use hooks_inspector::http::route::Method;
-use hooks_inspector::routes::table;
 use hooks_testkit::db::TestDb;
 use hooks_testkit::until;
 use plans::mark;
 use serde_json::json;
 use std::time::Duration;
 use time::OffsetDateTime;
-use walk::{Places, requests};
+use walk::Places;
 
-async fn places(app: &TestApp) -> Places {
-    let text = async |sql: &str| app.db.query_one(sql, &[]).await.get::<_, String>(0);
+async fn places(db: &TestDb, days_ago: u32) -> Places {
+    let text = async |sql: &str| db.query_one(sql, &[]).await.get::<_, String>(0);
     Places {
-        middle: text(
-            "select to_char(date_trunc('hour', now() at time zone 'UTC') - interval '10 days', 'YYYY-MM-DD\"T\"HH24:MI:SS\"Z\"')",
-        )
+        middle: text(&format!(
+            "select to_char(date_trunc('hour', now() at time zone 'UTC') - interval '{days_ago} days', 'YYYY-MM-DD\"T\"HH24:MI:SS\"Z\"')",
+        ))
         .await,
         failed_delivery: text("select min(id) from deliveries where state = 'failed' and subscription_id <> 'sub_down'").await,
         pending_delivery: text(
@@ -90,20 +88,13 @@ async fn requests_stay_cheap_with_a_million_events_and_half_a_million_deliveries
     let admin = app.user("admin", "ada@example.com", &[]).await;
     let busy = app.user("member", "busy@example.com", &["alpha"]).await;
     let quiet = app.user("member", "quiet@example.com", &["theta"]).await;
-    let places = places(&app).await;
+    let places = places(&app.db, 10).await;
     let walker = Walker { app: &app, log: app.db.client().await };
-    for route in table().iter().filter(|route| route.method == Method::Get) {
-        if route.description.media == ["text/event-stream"] {
-            continue;
-        }
-        let paths = requests(route, &places)
-            .unwrap_or_else(|| panic!("GET {}: add its requests to walk.rs", route.path));
-        for path in paths {
-            walker.get(&admin, "admin", &path).await;
-            if route.access == Access::Reader && (!route.is_page() || route.path == "/") {
-                walker.get(&busy, "busy", &path).await;
-                walker.get(&quiet, "quiet", &path).await;
-            }
+    for (path, is_for_members) in walk::paths(&places) {
+        walker.get(&admin, "admin", &path).await;
+        if is_for_members {
+            walker.get(&busy, "busy", &path).await;
+            walker.get(&quiet, "quiet", &path).await;
         }
     }
     for path in

@@ -1,11 +1,13 @@
 //! The requests for each route. They cover every filter and every kind of paging.
 
+use hooks_inspector::http::access::Access;
 use hooks_inspector::http::route::{Method, Route};
+use hooks_inspector::routes::table;
 
 /// Objects of the large database to use in paths.
 #[derive(Debug)]
 pub struct Places {
-    /// Ten days ago, in the middle of the log (RFC 3339).
+    /// A time in the middle of the log (RFC 3339).
     pub middle: String,
     pub failed_delivery: String,
     pub pending_delivery: String,
@@ -85,8 +87,23 @@ const AUDITS: &[&str] = &[
     "from={middle}&until={middle}",
 ];
 
+/// The requests for all reading routes, and whether members should send each, too.
+pub fn paths(places: &Places) -> Vec<(String, bool)> {
+    let mut all = Vec::new();
+    for route in table().iter().filter(|route| route.method == Method::Get) {
+        if route.description.media == ["text/event-stream"] {
+            continue;
+        }
+        let paths = requests(route, places)
+            .unwrap_or_else(|| panic!("GET {}: add its requests to walk.rs", route.path));
+        let is_for_members = route.access == Access::Reader && (!route.is_page() || route.path == "/");
+        all.extend(paths.into_iter().map(|path| (path, is_for_members)));
+    }
+    all
+}
+
 /// The requests for a reading route; None if the route is missing here.
-pub fn requests(route: &Route, places: &Places) -> Option<Vec<String>> {
+fn requests(route: &Route, places: &Places) -> Option<Vec<String>> {
     assert_eq!(route.method, Method::Get);
     let path = route.path.strip_prefix("/api").unwrap_or(route.path);
     let queries = |all: &[&str]| Some(all.iter().map(|query| (*query).to_owned()).collect::<Vec<_>>());

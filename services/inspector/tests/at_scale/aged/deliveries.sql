@@ -1,0 +1,20 @@
+-- Creates about 5,000 finished deliveries per day, and the backlog of the dead receiver. None is due during the test.
+insert into deliveries (id, subscription_id, source, sequence, received_at, state, attempts, cycle_attempts,
+    next_attempt_at, due_reason, failure, created_at, completed_at)
+select 'dlv_00' || lpad(to_hex((date_part('epoch', at) * 1000)::bigint), 12, '0') || s.id, s.id, source, sequence, at, state, 1, 1,
+    case state when 'pending' then at + interval '5 days' else at end, 'schedule',
+    case state when 'failed' then 'exhausted' end, at, case when state <> 'pending' then at end
+from fixture.events e
+join fixture.subscriptions s using (source)
+cross join lateral (select case
+    when s.id = 'sub_down' and age < 4 or s.id = 'sub_replayed' and age = 1 then 'pending'
+    when sequence % 20 = 0 and age = 1 then 'failed'
+    else 'delivered' end as state) d
+where s.id <> 'sub_paused'
+order by e.at, s.id;
+
+insert into attempts (delivery_id, number, claim_token, started_at, duration_ms, outcome, status, url, worker, late)
+select id, 1, '00000000-0000-0000-0000-000000000000', created_at, 20,
+    case state when 'delivered' then 'succeeded' else 'http_error' end, case state when 'delivered' then 200 else 500 end,
+    'https://receiver.example/', 'worker-1', false
+from deliveries;

@@ -1,0 +1,192 @@
+//! An aged database with real processes, and the steps of `workload.txt`.
+
+use super::read;
+use crate::test_app::{PASSWORD, parse_browser};
+use crate::walk::{self, Places};
+use crate::{load, places};
+use hooks_core::Secret;
+use hooks_core::sealed::{Keyring, Location};
+use hooks_testkit::config::ConfigFile;
+use hooks_testkit::db::TestDb;
+use hooks_testkit::http::{RawResponse, exchange, request};
+use hooks_testkit::pg::{Cluster, Options};
+use hooks_testkit::process::{Launch, Service, run};
+use hooks_testkit::receiver::{Receiver, Script};
+use hooks_testkit::sse::Stream;
+use hooks_testkit::{sign, until};
+use serde_json::json;
+use std::collections::BTreeMap;
+use std::time::Duration;
+use tokio_postgres::Client;
+use uuid::Uuid;
+
+/// Longer than any step takes on a busy machine.
+const TIMEOUT: Duration = Duration::from_secs(120);
+const KEYS: &str = "k1:AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8=";
+const TOKEN: &str = "hk_admin_of_the_tests_00000000000000000000000";
+/// The secret of every source and subscription.
+const SECRET: &str = "whsec_AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8=";
+
+pub struct Relay {
+    /// A connection whose statements are not counted.
+    pub observer: Client,
+    services: BTreeMap<String, Service>,
+    streams: Vec<Stream>,
+    db: TestDb,
+    config: ConfigFile,
+    places: Places,
+    /// Failed requests and commands. The workload continues, so that the costs are still printed.
+    faults: Vec<String>,
+    _receiver: Receiver,
+}
+
+impl Relay {
+    pub async fn load(days: u32) -> Self {
+        let options = Options::default()
+            .with("shared_preload_libraries", "pg_stat_statements")
+            .with("autovacuum", "off");
+        let db = TestDb::on(&Cluster::start(options).await).await;
+        let receiver = Receiver::start().await;
+        receiver.respond("/sub_down", Script::status(500));
+        let begin = read("begin.sql").replace("{days}", &days.to_string()).replace("{token}", TOKEN);
+        load::run(&db, &begin.replace("{receiver}", &receiver.url("/")).replace("{secret}", SECRET)).await;
+        let keyring = Keyring::parse(&Secret::from(KEYS)).expect("a key");
+        for row in db.query("select id from fixture.subscriptions", &[]).await {
+            let id: &str = row.get(0);
+            let sealed = keyring.seal(&Secret::from(SECRET), Location { row: id, column: "secret" });
+            db.execute("update push_subscriptions set secret = $2 where id = $1", &[&id, &sealed]).await;
+        }
+        let (log, deliveries) = (read("log.sql"), read("deliveries.sql"));
+        tokio::join!(load::run(&db, &log), load::run(&db, &deliveries));
+        load::run(&db, "vacuum (analyze)").await;
+        let config = ConfigFile::write(db.query_one("table fixture.config", &[]).await.get(0));
+        let (places, observer) = (places(&db, 1).await, db.client().await);
+        let reset = "set pg_stat_statements.track = 'none'; select fixture.pg_stat_statements_reset()";
+        observer.batch_execute(reset).await.expect(reset);
+        let (services, streams, faults) = Default::default();
+        Self { observer, services, streams, db, config, places, faults, _receiver: receiver }
+    }
+
+    pub async fn step(&mut self, verb: &str, rest: &str) {
+        match verb {
+            "start" => self.start(rest).await,
+            "run" => self.run(rest).await,
+            "until" => self.until(rest).await,
+            "pages" => self.pages(rest).await,
+            "webhooks" => self.webhooks(rest).await,
+            "listen" => {
+                let mut stream = Stream::open(self.services["subscribe"].address().await, rest, TOKEN).await;
+                stream.next_message(TIMEOUT).await;
+                self.streams.push(stream);
+            }
+            service => {
+                let (method, rest) = rest.split_once(' ').expect("a method and a path");
+                let (path, body) = rest.split_once(' ').unwrap_or((rest, ""));
+                self.call(service, method, path, body).await;
+            }
+        }
+    }
+
+    /// Returns the faults. A statement that times out is one, because `pg_stat_statements` does not count it.
+    pub fn finish(mut self) -> Vec<String> {
+        for after in self.db.cluster().log().split("due to statement timeout").skip(1) {
+            self.faults.push(format!("a statement timed out: {after:.300}"));
+        }
+        self.faults
+    }
+
+    async fn start(&mut self, service: &str) {
+        let launch = Launch::service(&format!("hooks-{service}"))
+            .config(self.config.path())
+            .envs([self.db.env_for(&service.replace('-', "_"))])
+            .env("HOOKS_SECRET_KEYS", KEYS);
+        self.services.insert(service.to_owned(), launch.start_ready(TIMEOUT).await);
+    }
+
+    async fn run(&mut self, command: &str) {
+        let mut env = vec![
+            ("HOOKS_TOKEN", TOKEN.to_owned()),
+            ("HOOKS_CONFIG", self.config.path().display().to_string()),
+            ("HOOKS_DATABASE_URL", self.db.url()),
+            ("HOOKS_MAINTENANCE_DATABASE_URL", self.db.url_for("maintenance")),
+        ];
+        for (variable, name) in
+            [("HOOKS_INGEST", "ingest"), ("HOOKS_SERVER", "subscribe"), ("HOOKS_INSPECTOR", "inspector")]
+        {
+            if let Some(service) = self.services.get(name) {
+                env.push((variable, service.url("").await));
+            }
+        }
+        let env: Vec<_> = env.iter().map(|(name, value)| (*name, value.as_str())).collect();
+        let (command, expected) = command.split_once(" => ").map_or((command, None), |(a, b)| (a, Some(b)));
+        let words: Vec<_> = command.split(' ').collect();
+        let output = run(words[0], &words[1..], &env, b"").await;
+        if !expected.map_or(output.status.success(), |text| output.stdout.contains(text)) {
+            self.faults.push(format!("{command}: {:.3000}{}", output.stdout, output.stderr));
+        }
+    }
+
+    async fn until(&self, condition: &str) {
+        let sql = format!("select {condition}");
+        until(TIMEOUT, condition, async || {
+            self.observer.query_one(&sql, &[]).await.expect(condition).get::<_, bool>(0)
+        })
+        .await;
+    }
+
+    /// Each webhook is pushed before the next one is sent, so that batches do not depend on the machine's speed.
+    async fn webhooks(&mut self, sources: &str) {
+        for source in sources.split(' ') {
+            let id = Uuid::new_v4().to_string();
+            let body = json!({"data": {"id": id}}).to_string();
+            let (path, headers) =
+                (format!("/ingest/{source}"), sign::github(SECRET, &id, "push", body.as_bytes()));
+            let response = self.send("ingest", "POST", &path, &sign::borrowed(&headers), &body).await;
+            assert!(response.status < 300, "{path}: {}", response.text());
+            self.until(&format!("fixture.is_pushed('{source}')")).await;
+        }
+    }
+
+    async fn pages(&mut self, role: &str) {
+        let (email, is_admin) = (format!("{role}@example.com"), role == "admin");
+        let invite = json!({"role": role, "sources": if is_admin { vec![] } else { vec!["alpha"] }});
+        let invite = self.call("inspector", "POST", "/api/invites", &invite.to_string()).await.json();
+        let user = json!({"code": invite["code"], "email": email, "name": role, "password": PASSWORD});
+        self.call("inspector", "POST", "/api/auth/signup", &user.to_string()).await;
+        let login = json!({"email": email, "password": PASSWORD}).to_string();
+        let browser = parse_browser(&self.call("inspector", "POST", "/api/auth/login", &login).await);
+        for (path, _) in
+            walk::paths(&self.places).iter().filter(|(_, is_for_members)| is_admin || *is_for_members)
+        {
+            let response = self.send("inspector", "GET", path, &[("Cookie", &browser.cookie)], "").await;
+            if !matches!(response.status, 200 | 303 | 404) {
+                self.faults.push(format!("GET {path} as {role}: {}", response.status));
+            }
+        }
+    }
+
+    async fn call(&mut self, service: &str, method: &str, path: &str, body: &str) -> RawResponse {
+        let token = format!("Bearer {TOKEN}");
+        let headers = [("Authorization", token.as_str()), ("Content-Type", "application/json")];
+        let response = self.send(service, method, path, &headers, body).await;
+        if response.status >= 300 {
+            self.faults.push(format!("{method} {path}: {} {:.300}", response.status, response.text()));
+        }
+        response
+    }
+
+    async fn send(
+        &self,
+        service: &str,
+        method: &str,
+        path: &str,
+        headers: &[(&str, &str)],
+        body: &str,
+    ) -> RawResponse {
+        let service = self
+            .services
+            .get(service)
+            .unwrap_or_else(|| panic!("{service} is no step and no running service"));
+        exchange(service.address().await, &request(method, path, headers, body.as_bytes())).await
+    }
+}
