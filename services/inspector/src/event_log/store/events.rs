@@ -181,6 +181,9 @@ pub async fn hits(
     limit: i64,
     with_bodies: bool,
 ) -> Result<Vec<Hit>, StoreError> {
+    if found.is_empty() {
+        return Ok(Vec::new());
+    }
     let (sources, sequences): (Vec<&str>, Vec<i64>) =
         found.iter().map(|(source, sequence)| (source.as_str(), sequence)).unzip();
     Ok(db
@@ -248,6 +251,9 @@ pub async fn push_states(
     db: &Connection,
     rows: &[EventRow],
 ) -> Result<HashMap<(String, i64), PushState>, StoreError> {
+    if rows.is_empty() {
+        return Ok(HashMap::new());
+    }
     let sources: Vec<&str> = rows.iter().map(|row| row.source.as_str()).collect();
     let sequences: Vec<i64> = rows.iter().map(|row| row.sequence).collect();
     let read =

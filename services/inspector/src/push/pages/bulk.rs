@@ -89,6 +89,7 @@ async fn affected(context: &RequestContext, filter: &Filter) -> Result<Vec<Subsc
     // A replay can go to a subscription of another source, so the statements compare the source.
     let mut all = visible(context, None).await?;
     all.retain(|subscription| filter.subscription.as_ref().is_none_or(|id| *id == subscription.id));
+    all.retain(|subscription| subscription.open > 0);
     Ok(all)
 }
 
