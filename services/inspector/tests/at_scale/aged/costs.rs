@@ -5,7 +5,7 @@ use regex::Regex;
 use std::collections::{BTreeMap, BTreeSet};
 use tokio_postgres::Client;
 
-/// Buffers that each call in the small database allows in any case. A loop gets no more for its additional calls.
+/// A call may use this many buffers, however few it uses in the small database.
 const CHEAP: i64 = 100;
 
 #[derive(Debug, Clone, Copy, Default)]
@@ -18,20 +18,41 @@ impl Cost {
     fn per_call(self) -> i64 {
         self.buffers / self.calls.max(1)
     }
+
+    fn exceeds(self, limit: Self) -> bool {
+        self.calls > limit.calls || self.buffers > limit.buffers
+    }
 }
 
-/// The total that a statement may use in the large database. `growth` is its entry in `fixture.growing`, or 0.
-fn limit(small: Cost, large: Cost, is_timed: bool, growth: i64) -> i64 {
-    let expected = small.calls.max(1);
-    // Timing explains some more calls, but not the ten times as many of a loop.
-    let calls = if is_timed { large.calls.min(3 * expected + 3) } else { expected };
-    calls * (CHEAP.max(2 * small.per_call()) + growth)
+/// What `exceptions.sql` allows a statement.
+#[derive(Debug, Clone, Copy, Default)]
+struct Exception {
+    is_timed: bool,
+    more_calls: i64,
+    more_per_call: i64,
 }
+
+/// What a statement may cost in the large database.
+fn limit(small: Cost, large: Cost, exception: Exception) -> Cost {
+    let expected = small.calls.max(1) + exception.more_calls;
+    // Timing explains some more calls, but not the ten times as many of a loop.
+    let explained = if exception.is_timed { 3 * expected + 10 } else { expected };
+    let per_call = CHEAP.max(2 * small.per_call()) + exception.more_per_call;
+    // The limit on calls finds loops of cheap statements.
+    Cost {
+        calls: explained + small.calls + 100,
+        buffers: explained.min(large.calls.max(small.calls)) * per_call,
+    }
+}
+
+/// Patterns of names, each with a number.
+type List = Vec<(Regex, i64)>;
 
 pub struct Comparison {
     statements: Vec<Statement>,
-    timed: Vec<Regex>,
-    growing: Vec<(Regex, i64)>,
+    timed: List,
+    loops: List,
+    growing: List,
     ran: BTreeSet<String>,
     faults: Vec<String>,
 }
@@ -39,13 +60,15 @@ pub struct Comparison {
 impl Comparison {
     pub async fn new(large: &Client) -> Self {
         large.batch_execute(&super::read("exceptions.sql")).await.expect("exceptions.sql");
-        let rows = async |sql: &str| large.query(sql, &[]).await.expect(sql);
-        let timed = rows("select pattern || '$' from fixture.timed").await;
-        let growing = rows("select pattern || '$', buffers::bigint from fixture.growing").await;
+        let list = async |sql: &str| -> List {
+            let rows = large.query(sql, &[]).await.expect(sql);
+            rows.iter().map(|row| (names::pattern(row.get(0)), row.get(1))).collect()
+        };
         Self {
             statements: names::statements(),
-            timed: timed.iter().map(|row| names::pattern(row.get(0))).collect(),
-            growing: growing.iter().map(|row| (names::pattern(row.get(0)), row.get(1))).collect(),
+            timed: list("select pattern || '$', 1::bigint from fixture.timed").await,
+            loops: list("select pattern || '$', calls::bigint from fixture.loops").await,
+            growing: list("select pattern || '$', buffers::bigint from fixture.growing").await,
             ran: BTreeSet::new(),
             faults: Vec::new(),
         }
@@ -59,15 +82,21 @@ impl Comparison {
         let columns = |cost: Cost| format!("{:>6} {:>9} {:>9}", cost.calls, cost.per_call(), cost.buffers);
         for (name, large) in large {
             let small = small.get(&name).copied().unwrap_or_default();
-            let is_timed = self.timed.iter().any(|pattern| pattern.is_match(&name));
-            let growing = self.growing.iter().filter(|(pattern, _)| pattern.is_match(&name));
-            let limit = limit(small, large, is_timed, growing.map(|(_, buffers)| buffers).sum());
+            let sum = |list: &List| {
+                list.iter().filter(|(pattern, _)| pattern.is_match(&name)).map(|(_, n)| n).sum::<i64>()
+            };
+            let exception = Exception {
+                is_timed: sum(&self.timed) > 0,
+                more_calls: sum(&self.loops),
+                more_per_call: sum(&self.growing),
+            };
+            let limit = limit(small, large, exception);
             if large.buffers > 0 {
-                println!("{} {} {limit:>9}  {name}", columns(small), columns(large));
+                println!("{} {} {:>9}  {name}", columns(small), columns(large), limit.buffers);
             }
-            if large.buffers > limit {
+            if large.exceeds(limit) {
                 self.faults
-                    .push(format!("{part}: {name} grows from {small:?} to {large:?}; the limit is {limit}"));
+                    .push(format!("{part}: {name} grows from {small:?} to {large:?}, above {limit:?}"));
             }
             self.ran.insert(name);
         }
@@ -97,7 +126,7 @@ impl Comparison {
             self.statements.len(),
             missed.join(", ")
         );
-        for pattern in self.timed.iter().chain(self.growing.iter().map(|(pattern, _)| pattern)) {
+        for (pattern, _) in self.timed.iter().chain(&self.loops).chain(&self.growing) {
             if !self.ran.iter().any(|name| pattern.is_match(name)) {
                 self.faults.push(format!(
                     "{pattern} never ran: remove it from exceptions.sql, or extend workload.txt"
@@ -111,11 +140,13 @@ impl Comparison {
 #[test]
 fn loops_exceed_the_limit_and_timers_do_not() {
     let cost = |calls, each| Cost { calls, buffers: calls * each };
-    let passes = |small, large: Cost, is_timed| large.buffers <= limit(small, large, is_timed, 0);
+    let passes = |small, large: Cost, is_timed| {
+        !large.exceeds(limit(small, large, Exception { is_timed, ..Exception::default() }))
+    };
     assert!(passes(cost(1, 500), cost(3, 1000), true));
     assert!(!passes(cost(1, 500), cost(3, 500), false));
     for is_timed in [false, true] {
         assert!(!passes(cost(20, 500), cost(20, 1001), is_timed));
-        assert!(!passes(cost(20, 40), cost(200, 40), is_timed));
+        assert!(!passes(cost(20, 1), cost(200, 1), is_timed));
     }
 }

@@ -27,11 +27,15 @@ async fn statements_cost_at_most_twice_as_much_in_ten_times_the_database() {
     let mut comparison = Comparison::new(&large.observer).await;
     for line in read("workload.txt").lines().filter(|line| !line.is_empty() && !line.starts_with('#')) {
         let (verb, rest) = line.split_once(' ').unwrap_or((line, ""));
+        let step_began = Instant::now();
         if verb == "compare" {
-            println!("\n{rest} (after {:.0?})", began.elapsed());
+            println!("\n{rest}");
             comparison.compare(rest, &small.observer, &large.observer).await;
         } else {
             tokio::join!(small.step(verb, rest), large.step(verb, rest));
+        }
+        if step_began.elapsed().as_secs() > 0 {
+            println!("{:.0?} for: {line}", step_began.elapsed());
         }
     }
     let faults = [comparison.finish(), small.finish(), large.finish()].concat();

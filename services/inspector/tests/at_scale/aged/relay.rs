@@ -127,8 +127,8 @@ impl Relay {
     }
 
     async fn until(&self, condition: &str) {
-        let sql = format!("select {condition}");
-        until(TIMEOUT, condition, async || {
+        let (sql, what) = (format!("select {condition}"), format!("{condition} (faults: {:?})", self.faults));
+        until(TIMEOUT, &what, async || {
             self.observer.query_one(&sql, &[]).await.expect(condition).get::<_, bool>(0)
         })
         .await;
