@@ -15,11 +15,16 @@ from (
         array_agg(array[s.name, d.id, d.attempts::text, d.unsent_reason]
                 order by coalesce(d.state = 'failed', false) desc, coalesce(d.attempts, 0) desc, s.name)
             filter (where d.state is null or d.state in ('failed', 'pending', 'processing')) as first
-    from unnest($1::text[], $2::bigint[]) as requested (source, sequence)
-    join hooks_relay.push_subscriptions s on s.source = requested.source
-    join hooks_relay.subscription_cursors c on c.subscription_id = s.id
-    left join hooks_relay.deliveries d on d.subscription_id = s.id and d.source = requested.source
-        and d.sequence = requested.sequence
+    from (select source, array_agg(sequence) as sequences
+        from unnest($1::text[], $2::bigint[]) as given (source, sequence) group by source) g
+    -- `offset 0` keeps PostgreSQL from reading whole tables instead.
+    cross join lateral (select id, name from hooks_relay.push_subscriptions where source = g.source offset 0) s
+    cross join lateral (
+        select cursor, state, filter_id from hooks_relay.subscription_cursors where subscription_id = s.id offset 0) c
+    cross join lateral (select g.source, unnest(g.sequences) as sequence) requested
+    left join lateral (
+        select id, state, attempts, unsent_reason from hooks_relay.deliveries
+        where subscription_id = s.id and source = requested.source and sequence = requested.sequence offset 0) d on true
     where d.id is not null or (c.cursor < requested.sequence and c.state <> 'deleted'
         and c.filter_id is null and not exists (
             select from hooks_relay.erased_events x where x.source = requested.source and x.sequence = requested.sequence))

@@ -3,9 +3,9 @@ select d.id, d.lost_claims, d.unsent, d.unsent_reason, d.erased, clock_timestamp
     s.rate, s.retry as schedule, c.state_reason, c.state_by, c.backoff_until, c.window_reason, r.in_flight, r.capacity,
     (select count(*) from (select from hooks_relay.deliveries a
         where d.state = 'pending' and a.subscription_id = d.subscription_id and a.state in ('pending', 'processing')
-            and case when s.ordered then a.sequence < d.sequence else
-                coalesce(a.claim_expires_at, a.next_attempt_at) < d.next_attempt_at end
-        limit 1001) x) as ahead,
+            and (not s.ordered or a.sequence < d.sequence)
+            and coalesce(a.claim_expires_at, a.next_attempt_at) < case when s.ordered then 'infinity' else d.next_attempt_at end
+        order by coalesce(a.claim_expires_at, a.next_attempt_at) limit 1001) x) as ahead,
     case when s.ordered and d.state = 'pending' then (
         select (array_agg(a.id order by a.sequence))[1] from hooks_relay.deliveries a
         where a.subscription_id = d.subscription_id and a.state in ('pending', 'processing')
