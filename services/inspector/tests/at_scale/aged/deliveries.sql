@@ -12,6 +12,7 @@ cross join lateral (select case
     else 'delivered' end as state) d
 where s.id <> 'sub_paused'
 order by e.at, s.id;
+update deliveries set id = 'dlv_00first_waiting' where subscription_id = 'sub_down' and source = 'beta' and sequence = 1001;
 
 insert into attempts (delivery_id, number, claim_token, started_at, duration_ms, outcome, status, url, worker, late)
 select id, 1, '00000000-0000-0000-0000-000000000000', created_at, 20,

@@ -118,10 +118,9 @@ impl Relay {
             }
         }
         let env: Vec<_> = env.iter().map(|(name, value)| (*name, value.as_str())).collect();
-        let (command, expected) = command.split_once(" => ").map_or((command, None), |(a, b)| (a, Some(b)));
         let words: Vec<_> = command.split(' ').collect();
         let output = run(words[0], &words[1..], &env, b"").await;
-        if !expected.map_or(output.status.success(), |text| output.stdout.contains(text)) {
+        if !output.status.success() {
             self.faults.push(format!("{command}: {:.3000}{}", output.stdout, output.stderr));
         }
     }
