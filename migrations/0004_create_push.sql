@@ -52,14 +52,14 @@ create table hooks_relay.push_subscriptions (
 );
 -- `hooksctl push apply` finds subscriptions by name. The name of a deleted one can be used again.
 create unique index push_subscriptions_name on hooks_relay.push_subscriptions (name) where deleted_at is null;
-create index push_subscriptions_by_source on hooks_relay.push_subscriptions (source);
 create index push_subscriptions_deleted on hooks_relay.push_subscriptions (deleted_at) where deleted_at is not null;
 
 -- The status of a subscription. Every claim and every operator's action locks this row first, which serializes them.
 create table hooks_relay.subscription_cursors (
     subscription_id text collate "C" primary key references hooks_relay.push_subscriptions (id) on delete cascade,
     source text not null,
-    -- The last sequence that got a delivery or was skipped.
+    -- Every event up to this sequence got a delivery or was skipped. A later one can have a delivery too: after a replay,
+    -- or because it was tried first (ADR 21).
     cursor bigint not null check (cursor >= 0),
     state text not null default 'active' check (state in ('active', 'paused', 'disabled', 'deleted')),
     state_reason text,
@@ -92,6 +92,9 @@ create table hooks_relay.subscription_cursors (
     recovered_at timestamptz,
     -- The last success that followed five minutes of failures.
     outage_ended_at timestamptz,
+    -- When to probe a receiver that is down, and whether the last probe failed. They apply only with `failing_since`.
+    probe_at timestamptz,
+    probe_failed bool not null default false,
 
     -- The window (ADR 21): how many requests may be in flight now, and why it was last reduced.
     window_size int not null default 10 check (window_size >= 1),
@@ -111,6 +114,8 @@ create table hooks_relay.subscription_cursors (
 create index subscription_cursors_by_source on hooks_relay.subscription_cursors (source, filter_id);
 create index subscription_cursors_filtered on hooks_relay.subscription_cursors (subscription_id)
     where filter_id is not null;
+create index subscription_cursors_to_probe on hooks_relay.subscription_cursors (probe_at)
+    where probe_at is not null and failing_since is not null and state = 'active';
 
 -- Deliveries and attempts ---------------------------------------------------------------------------------------------
 
@@ -136,6 +141,8 @@ create table hooks_relay.deliveries (
     -- Claims whose lease expired without a result (L11).
     lost_claims int not null default 0 check (lost_claims >= 0),
     replayed bool not null default false,
+    -- An administrator has replayed the event to a subscription of another source.
+    from_other_source bool not null default false,
     failure text check (failure in ('exhausted', 'gone', 'expired', 'lost_claims')),
     created_at timestamptz not null default now(),
     completed_at timestamptz,
@@ -173,6 +180,7 @@ create index deliveries_lost on hooks_relay.deliveries (subscription_id, claim_e
 -- For listing and retrying failed deliveries.
 create index deliveries_failed on hooks_relay.deliveries (id) where state = 'failed';
 create index deliveries_failed_by_subscription on hooks_relay.deliveries (subscription_id, id) where state = 'failed';
+create index deliveries_from_other_sources on hooks_relay.deliveries (source, subscription_id) where from_other_source;
 -- For purging history, which reads only old rows.
 create index deliveries_created on hooks_relay.deliveries using brin (created_at)
     with (autosummarize = on, pages_per_range = 16);

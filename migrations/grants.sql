@@ -79,7 +79,8 @@ grant select on hooks_relay.next_due_deliveries, hooks_relay.incidents to PREFIX
 grant select, update (cursor, last_claimed_at, last_new_at, rate_left, rate_at, caught_up_at, last_attempt_succeeded,
         window_full_at, outage_ended_at,
         consecutive_failures, failing_since, last_failure_at, last_status, last_error, recovered_at, window_size,
-        window_reason, window_version, baseline_seconds, baseline_failures, baseline_until, backoff_until, backoff_seconds)
+        window_reason, window_version, baseline_seconds, baseline_failures, baseline_until, backoff_until, backoff_seconds,
+        probe_at, probe_failed)
     on hooks_relay.subscription_cursors
     to PREFIX_push_worker;
 grant select, insert, update on hooks_relay.deliveries to PREFIX_push_worker, PREFIX_inspector;
