@@ -52,6 +52,7 @@ create table hooks_relay.push_subscriptions (
 );
 -- `hooksctl push apply` finds subscriptions by name. The name of a deleted one can be used again.
 create unique index push_subscriptions_name on hooks_relay.push_subscriptions (name) where deleted_at is null;
+create index push_subscriptions_by_source on hooks_relay.push_subscriptions (source);
 create index push_subscriptions_deleted on hooks_relay.push_subscriptions (deleted_at) where deleted_at is not null;
 
 -- The status of a subscription. Every claim and every operator's action locks this row first, which serializes them.

@@ -18,9 +18,8 @@ from (
     from (select source, array_agg(sequence) as sequences
         from unnest($1::text[], $2::bigint[]) as given (source, sequence) group by source) g
     -- `offset 0` keeps PostgreSQL from reading whole tables instead.
-    cross join lateral (select id, name from hooks_relay.push_subscriptions where source = g.source offset 0) s
-    cross join lateral (
-        select cursor, state, filter_id from hooks_relay.subscription_cursors where subscription_id = s.id offset 0) c
+    cross join lateral (select * from hooks_relay.subscription_cursors where source = g.source offset 0) c
+    cross join lateral (select id, name from hooks_relay.push_subscriptions where id = c.subscription_id offset 0) s
     cross join lateral (select g.source, unnest(g.sequences) as sequence) requested
     left join lateral (
         select id, state, attempts, unsent_reason from hooks_relay.deliveries

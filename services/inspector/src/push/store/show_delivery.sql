@@ -14,5 +14,6 @@ select d.id, d.lost_claims, d.unsent, d.unsent_reason, d.erased, clock_timestamp
 from hooks_relay.deliveries d
 join hooks_relay.push_subscriptions s on s.id = d.subscription_id
 join hooks_relay.subscription_cursors c on c.subscription_id = d.subscription_id
-join hooks_relay.subscription_capacity r on r.subscription_id = d.subscription_id
+-- With a plain join, PostgreSQL computes the view for all subscriptions.
+cross join lateral (select * from hooks_relay.subscription_capacity where subscription_id = d.subscription_id offset 0) r
 where d.id = any($1)

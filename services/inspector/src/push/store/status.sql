@@ -4,7 +4,8 @@ select r.subscription_id, r.in_flight, r.capacity, o.due as next_due,
     extract(epoch from clock_timestamp() - o.due)::float8 as due_seconds,
     a.attempts, a.succeeded, a.median_ms, a.p95_ms, b.id as blocked_by, b.sequence as blocked_by_sequence
 from unnest($1::text[]) as requested (id)
-join hooks_relay.subscription_capacity r on r.subscription_id = requested.id
+-- With a plain join, PostgreSQL computes the view for all subscriptions.
+cross join lateral (select * from hooks_relay.subscription_capacity where subscription_id = requested.id offset 0) r
 -- An ordered subscription waits for its oldest delivery if that has been tried, or has stopped after its newest failed
 -- one.
 left join lateral (
