@@ -1,3 +1,45 @@
-create view fixture.timed (pattern) as values ('push-worker/store::.*');
-create view fixture.growing (pattern, buffers) as select e.* from fixture.size, lateral (values ('WITH_WORK', 1)) e;
-create view fixture.loops (pattern, calls) as values ('WITH_WORK', 1);
+-- The exceptions from the rule that a statement's total may at most double. A pattern is a regular expression for the end
+-- of a name. The numbers are added to the usual limit, and follow from the size of the large database.
+
+-- Timers, notifications or batches decide how often these run, so they are compared per call.
+create view fixture.timed (pattern) as values
+    ('push-worker/store::.*'),
+    ('ingest/store::.*'),
+    ('subscribe/log::HEADS'),
+    ('inspector/index::BEHIND'),
+    ('inspector/samples::TAKE');
+
+-- Statements that run more often in a larger database.
+create view fixture.loops (pattern, calls) as select e.* from fixture.size, lateral (values
+    -- A search that finds nothing reads up to 30 days, and the small database may have only four.
+    ('inspector/(events::RANGES|index::INDEXED)', 1000),
+    ('inspector/index::READ', 2000),
+    -- `doctor` requests the rejected requests of each source.
+    ('inspector/(rejected::LIST|tokens::(FIND|NOTE_USE|RIGHTS))', sources),
+    -- Maintenance checks whether each partition is empty, and whether push still needs each thousand expired events.
+    ('push-worker/statements::SOURCES_OF_DAY', days),
+    ('push-worker/statements::FIND_EXPIRED', waiting / 1000)
+) e;
+
+-- Statements that use more buffers per call in a larger database.
+create view fixture.growing (pattern, buffers) as select e.* from fixture.size, lateral (values
+    -- These concern all sources, and make one or two look-ups for each.
+    ('ingest/store::(ENSURE_HEADS|REMEMBER_SOURCES)', 6 * sources),
+    ('inspector/(index::BEHIND|samples::(FIRST|TAKE))', 7 * sources),
+    ('push-worker/statements::EXPIRED_DAYS', 4 * sources),
+    -- Lists and searches of all sources make a look-up for each one with events on that day.
+    ('inspector/(events::(LIST|RANGES)|index::(INDEXED|READ)|sources::YOUNG)', sources),
+    -- These read all subscriptions, cursors or heads in one pass. A look-up for each would exceed the limit.
+    ('push-worker/store::(WITH_WORK|FILTERED|FAILING|LAG)', subscriptions / 8),
+    ('push-worker/store::REPORT_INCIDENTS', subscriptions / 2),
+    ('inspector/(statements::LIST_SUBSCRIPTIONS|samples::(BACKLOG|TAKE)|sources::HEADS)', subscriptions / 8),
+    ('hooksctl/store::LIST_SOURCES', subscriptions / 8),
+    -- A replay can give any subscription the event, so an erasure makes two look-ups for each.
+    ('inspector/store::ERASE', 9 * subscriptions),
+    -- The plan of a bulk retry counts the deliveries that it would change.
+    ('inspector/statements::PLAN_RETRY', waiting / 30),
+    -- Reads the index of pending deliveries, once before a partition is dropped.
+    ('push-worker/statements::OPEN_DELIVERIES', waiting / 100),
+    -- These have a fixed limit, which the small database does not reach: 65 look-ups, and the rows of a filtered page.
+    ('inspector/(index::BLOCK_PARTS|deliveries::FOR_SUBSCRIPTION)', 300)
+) e;
