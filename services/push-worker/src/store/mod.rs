@@ -76,6 +76,9 @@ hooks_core::statements! {
         "select day, last_sequence
          from hooks_relay.event_days
          where source = $1 and (last_sequence is null or last_sequence > $2)
+             and first_sequence >= coalesce((
+                 select first_sequence from hooks_relay.event_days
+                 where source = $1 and first_sequence <= $2 order by first_sequence desc limit 1), 0)
          order by first_sequence limit 1";
     NEXT_EVENTS = include_str!("next_events.sql");
     PASS_EVENTS = include_str!("pass_events.sql");
