@@ -32,7 +32,7 @@ create view fixture.growing (pattern, buffers) as select e.* from fixture.size, 
     -- These read all subscriptions, cursors or heads in one pass. A look-up for each would exceed the limit.
     ('push-worker/store::(WITH_WORK|FILTERED|FAILING|LAG)', subscriptions / 8),
     ('push-worker/store::REPORT_INCIDENTS', subscriptions / 2),
-    ('inspector/(statements::LIST_SUBSCRIPTIONS|samples::(BACKLOG|TAKE)|sources::HEADS)', subscriptions / 8),
+    ('inspector/(statements::LIST_SUBSCRIPTIONS|samples::(BACKLOG|TAKE)|sources::(HEADS|LOCATIONS))', subscriptions / 8),
     ('hooksctl/store::LIST_SOURCES', subscriptions / 8),
     -- A replay can give any subscription the event, so an erasure makes two look-ups for each.
     ('inspector/store::ERASE', 9 * subscriptions),
@@ -40,6 +40,13 @@ create view fixture.growing (pattern, buffers) as select e.* from fixture.size, 
     ('inspector/statements::PLAN_RETRY', waiting / 30),
     -- Reads the index of pending deliveries, once before a partition is dropped.
     ('push-worker/statements::OPEN_DELIVERIES', waiting / 100),
-    -- These have a fixed limit, which the small database does not reach: 65 look-ups, and the rows of a filtered page.
-    ('inspector/(index::BLOCK_PARTS|deliveries::FOR_SUBSCRIPTION)', 300)
+    -- These read the list of partitions. The first event of a source's day reads the days of that source.
+    ('(statements::(DAYS_AHEAD|PARTITIONS)|inspector/store::RETURNING_DAY|ingest/store::APPEND)', days),
+    -- A list of all sources reads the days of all of them in one pass.
+    ('inspector/days::DAYS', sources * days / 500),
+    -- These read a limited number of rows, but the small database has fewer, or gets another plan.
+    ('inspector/(index::BLOCK_PARTS|entries::(LIST|NAMES))', 300),
+    ('inspector/deliveries::FOR_SUBSCRIPTION', 1500),
+    -- A connection reads the catalog when it first runs a function, and chance decides which statement does that.
+    ('(COUNT_AFTER|COUNT_BACKLOG|LOCK_REPLAY_HEAD|samples::BACKLOG|store::LAG)', 300)
 ) e;
