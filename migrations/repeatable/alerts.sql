@@ -33,7 +33,7 @@ create or replace function hooks_relay.system_event_text(type text, name text, o
             name, span, coalesce(error, 'no request succeeds'), waiting)
         when 'subscription.lagging' then format('Subscription %s has been lagging for %s, because %s. %s waiting.',
             name, span, case data->>'limited_by'
-                when 'receiver' then 'the receiver is too slow'
+                when 'receiver' then 'the receiver does not keep up'
                 when 'rate' then 'its rate limit is too low'
                 when 'order' then 'it sends events in order'
                 when 'script' then 'its script is too slow'

@@ -59,6 +59,8 @@ create or replace function hooks_relay.subscription_lag(of_id text default null,
                 when c.backoff_until > now() - interval '5 seconds' then 'receiver'
                 when c.rate_left < 1 and extract(epoch from now() - c.rate_at) < 1 + 1 / s.rate
                     and usual.seconds * s.rate < r.window_size then 'rate'
+                when s.ordered and 'transform' = any(s.encrypted_names) and c.last_attempt_succeeded
+                    and usual.seconds < 0.02 then 'script'
                 -- A window is not full between a result and the next claim.
                 when r.in_flight >= r.window_size or extract(epoch from now() - c.window_full_at) < 5 + usual.seconds
                     or c.failing_since is not null and (s.ordered or r.capacity_for_new is not null)

@@ -30,18 +30,21 @@ left join hooks_relay.source_secrets k on k.source = s.source
 where s.resign and s.signing = 'hooks' and s.deleted_at is null;
 
 -- The subscriptions with open deliveries, and when the first is due. Reads one index entry for each.
-create or replace recursive view hooks_relay.next_due_deliveries (subscription_id, due) as
-(select d.subscription_id, coalesce(d.claim_expires_at, d.next_attempt_at)
- from hooks_relay.deliveries d where d.state in ('pending', 'processing') order by 1, 2 limit 1)
-union all
-select n.*
-from next_due_deliveries o
-cross join lateral (
-    select d.subscription_id, coalesce(d.claim_expires_at, d.next_attempt_at)
-    from hooks_relay.deliveries d
-    where d.state in ('pending', 'processing') and d.subscription_id > o.subscription_id
-    order by 1, 2 limit 1
-) n;
+create or replace view hooks_relay.next_due_deliveries as
+with recursive found (subscription_id, due) as (
+    (select d.subscription_id, coalesce(d.claim_expires_at, d.next_attempt_at)
+     from hooks_relay.deliveries d where d.state in ('pending', 'processing') order by 1, 2 limit 1)
+    union all
+    select n.*
+    from found o
+    cross join lateral (
+        select d.subscription_id, coalesce(d.claim_expires_at, d.next_attempt_at)
+        from hooks_relay.deliveries d
+        where d.state in ('pending', 'processing') and d.subscription_id > o.subscription_id
+        order by 1, 2 limit 1
+    ) n
+)
+select subscription_id, due from found;
 
 -- The open delivery of a subscription's oldest event. Reads those in flight and one that is pending.
 create or replace function hooks_relay.oldest_open_delivery(subscription text) returns setof hooks_relay.deliveries
@@ -77,7 +80,8 @@ select c.subscription_id, c.source, c.cursor, s.ordered, o.in_flight,
     case when c.failing_since is not null
         and (c.recovered_at is null or c.failing_since < statement_timestamp() - interval '1 minute')
         then (
-            select (abs(extract(epoch from statement_timestamp() - c.last_new_at)) >= 0.1)::int
+            -- A clock that was set back delays this by at most a minute.
+            select (extract(epoch from statement_timestamp() - c.last_new_at) not between -60 and 0.1)::int
             from (
                 select d.cycle_attempts + d.unsent as tries from hooks_relay.deliveries d
                 where d.subscription_id = c.subscription_id and d.state in ('pending', 'processing')

@@ -33,12 +33,12 @@ async fn backlog_behind_the_cursor_shows_in_alerts_metrics_and_commands() {
         update event_days set day = ((now() - interval '6 hours') at time zone 'UTC')::date"#;
     relay.db.client().await.batch_execute(six_hours_later).await.expect("moved");
 
-    let text = r#"Subscription the "shop" has been lagging for 6 hours, because the receiver is too slow. 40 events are waiting."#;
+    let text = r#"Subscription the "shop" has been lagging for 6 hours, because the receiver does not keep up. 40 events are waiting."#;
     assert_eq!(system_events(&relay, "subscription.lagging").await[0]["text"], text);
     let doctor = relay.ctl_with(&["doctor"], &[]).await.stdout;
-    assert!(doctor.contains("lagging, because the receiver is too slow: 40 pending"), "{doctor}");
+    assert!(doctor.contains("lagging, because the receiver does not keep up: 40 pending"), "{doctor}");
     let overview = relay.get(ADMIN, "/").await.text();
-    assert!(overview.contains("too slow. 40 deliveries are pending, the longest for 6 h."), "{overview}");
+    assert!(overview.contains("keep up. 40 deliveries are pending, the longest for 6 h."), "{overview}");
     let lines = [
         "hooks_push_pending_events 40",
         "hooks_push_claimable_deliveries 0",

@@ -111,11 +111,15 @@ async fn doctor(db: &TestDb) -> String {
 
 /// The worker's metrics: when maintenance has last completed, and when it is late.
 async fn times(worker: &Service) -> [i64; 2] {
-    let text = get(worker.admin().await, "/metrics", &[]).await.text();
-    ["completed", "deadline"].map(|which| {
-        let name = format!("hooks_push_maintenance_{which}_timestamp_seconds ");
-        text.lines().find_map(|line| line.strip_prefix(&name)?.parse().ok()).expect("the metric")
+    until(TIMEOUT, "the first measurement", async || {
+        let text = get(worker.admin().await, "/metrics", &[]).await.text();
+        let [completed, deadline] = ["completed", "deadline"].map(|which| {
+            let name = format!("hooks_push_maintenance_{which}_timestamp_seconds ");
+            text.lines().find_map(|line| line.strip_prefix(&name)?.parse::<i64>().ok())
+        });
+        completed.zip(deadline).map(<[i64; 2]>::from).ok_or("no metric")
     })
+    .await
 }
 
 #[tokio::test]

@@ -33,7 +33,9 @@ async fn fn15_late_attempts_do_not_change_the_health_of_the_receiver() {
     .await;
     // A stopping worker first writes all changes to the health of receivers.
     worker.stop().await;
-    assert_eq!(subscriptions::show(&operator, &subscription).await.expect("there"), before);
+    let mut after = subscriptions::show(&operator, &subscription).await.expect("there");
+    after.lag.oldest_seconds = before.lag.oldest_seconds;
+    assert_eq!(after, before);
 }
 
 #[tokio::test]

@@ -121,7 +121,8 @@ async fn wn6_broken_receiver_gets_ten_new_events_per_second() {
     for (change, expected) in [
         ("failing_since = now() - interval '2 minutes', recovered_at = now() - interval '3 minutes'", 1),
         ("last_new_at = now() + interval '1 minute'", 0),
-        ("failing_since = now()", 9),
+        ("last_new_at = now() + interval '1 hour'", 1),
+        ("failing_since = now()", 8),
     ] {
         rig.db.execute(&format!("update subscription_cursors set {change}"), &[]).await;
         assert_eq!(claim_up_to(&connection, 100).await.len(), expected, "{change}");

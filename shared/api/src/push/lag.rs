@@ -56,7 +56,7 @@ impl LagCause {
     /// Completes "Lagging, because …".
     pub fn reason(self) -> &'static str {
         match self {
-            Self::Receiver => "the receiver is too slow",
+            Self::Receiver => "the receiver does not keep up",
             Self::Rate => "its rate limit is too low",
             Self::Order => "it sends events in order",
             Self::Script => "its script is too slow",
