@@ -6,7 +6,7 @@ create view fixture.timed (pattern) as values
     ('push-worker/store::.*'),
     ('ingest/store::.*'),
     ('subscribe/log::HEADS'),
-    ('inspector/index::BEHIND'),
+    ('inspector/(index::(BEHIND|PAGE|ADD)|sources::LOCATIONS)'),
     ('inspector/samples::TAKE');
 
 -- Statements that run more often in a larger database.
@@ -45,7 +45,7 @@ create view fixture.growing (pattern, buffers) as select e.* from fixture.size, 
     -- A list of all sources reads the days of all of them in one pass.
     ('inspector/days::DAYS', sources * days / 500),
     -- These read a limited number of rows, but the small database has fewer, or gets another plan.
-    ('inspector/(index::BLOCK_PARTS|entries::(LIST|NAMES))', 300),
+    ('(index::BLOCK_PARTS|entries::(LIST|NAMES)|statements::FORGET_DAY)', 300),
     ('inspector/deliveries::FOR_SUBSCRIPTION', 1500),
     -- A connection reads the catalog when it first runs a function, and chance decides which statement does that.
     ('(COUNT_AFTER|COUNT_BACKLOG|LOCK_REPLAY_HEAD|samples::BACKLOG|store::LAG)', 300)
