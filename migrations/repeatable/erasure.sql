@@ -1,18 +1,11 @@
 -- Erasing the content of events (ADR 25).
 
 -- Locks the cursor rows of the subscriptions that have or can get deliveries from these sources, and returns their ids.
--- A replay can give a subscription a delivery from another source. `order by` selects the index: if a few subscriptions
--- have most deliveries, PostgreSQL would otherwise read the whole table for each of the others.
 create or replace function hooks_relay.lock_subscriptions_of(source_names text[]) returns text[] language sql as $$
     select array(
         select c.subscription_id from hooks_relay.subscription_cursors c
-        where c.source = any(source_names) or exists (
-            select from unnest(source_names) as given (source)
-            cross join lateral (
-                select from hooks_relay.deliveries d
-                where d.subscription_id = c.subscription_id and d.source = given.source
-                order by d.sequence limit 1) first
-            offset 0)
+        where c.subscription_id = any(array(
+            select r.subscription_id from unnest(source_names) as name, hooks_relay.subscriptions_reached_by(name) r))
         order by c.subscription_id for no key update)
 $$;
 revoke execute on function hooks_relay.lock_subscriptions_of from public;

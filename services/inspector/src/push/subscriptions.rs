@@ -114,6 +114,11 @@ pub async fn list(db: &Connection, source: Option<&str>) -> Result<Vec<Subscript
     Ok(db.list(LIST_SUBSCRIPTIONS, &[&source, &None::<&str>]).await?)
 }
 
+/// The source of the subscription with this name.
+pub async fn source_of(db: &Connection, name: &str) -> Result<Option<String>, OperatorError> {
+    Ok(db.row(SOURCE_OF, &[&name]).await?.map(|row| row.get("source")))
+}
+
 /// One subscription, even if it is deleted, without its encrypted settings.
 pub async fn show(db: &Connection, id: &SubscriptionId) -> Result<Subscription, OperatorError> {
     let found = db.find(LIST_SUBSCRIPTIONS, &[&None::<&str>, &Some(id)]).await?;

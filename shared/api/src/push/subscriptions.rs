@@ -15,6 +15,8 @@ use utoipa::{IntoParams, ToSchema};
 pub struct SubscriptionQuery {
     /// Only subscriptions of this source.
     pub source: Option<String>,
+    /// Only the subscription with this name.
+    pub name: Option<String>,
 }
 
 /// A push subscription.

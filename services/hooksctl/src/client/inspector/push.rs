@@ -19,7 +19,10 @@ use url::Url;
 impl Inspector {
     /// All subscriptions, or only those of `source`.
     pub async fn subscriptions(&self, source: Option<&str>) -> Result<Vec<Subscription>> {
-        let query = SubscriptionQuery { source: source.map(str::to_owned) };
+        self.find_subscriptions(SubscriptionQuery { source: source.map(str::to_owned), name: None }).await
+    }
+
+    async fn find_subscriptions(&self, query: SubscriptionQuery) -> Result<Vec<Subscription>> {
         self.pages(&["api", "push-subscriptions"], &query, "push subscriptions")?.all().await
     }
 
@@ -31,7 +34,9 @@ impl Inspector {
         if name.is_empty() {
             return Err(CommandError::usage("name a subscription: by its id (sub_…) or its name").into());
         }
-        let found = self.subscriptions(None).await?.into_iter().find(|found| found.settings.name == name);
+        let query = SubscriptionQuery { source: None, name: Some(name.to_owned()) };
+        let found =
+            self.find_subscriptions(query).await?.into_iter().find(|found| found.settings.name == name);
         found.map(|subscription| subscription.id).ok_or_else(|| {
             let text = format!("there is no push subscription `{}`", printable(name));
             CommandError::not_found(with_commands(&text, &[("list them", "hooksctl push list")])).into()

@@ -132,7 +132,15 @@ pub async fn list(
     context: RequestContext,
     Query(query): Query<SubscriptionQuery>,
 ) -> Result<Json<Page<Subscription>>, Error> {
-    let mut all = visible(&context, query.source.as_deref()).await?;
+    let source = match (query.source, &query.name) {
+        // No source has an empty name.
+        (None, Some(name)) => {
+            Some(subscriptions::source_of(&*context.connection().await?, name).await?.unwrap_or_default())
+        }
+        (source, _) => source,
+    };
+    let mut all = visible(&context, source.as_deref()).await?;
+    all.retain(|found| query.name.as_ref().is_none_or(|name| *name == found.settings.name));
     add_encrypted(&context, &mut all).await?;
     Ok(Json(all.into()))
 }

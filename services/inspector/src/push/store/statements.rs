@@ -3,6 +3,7 @@
 hooks_core::statements! {
     pub(crate) INSERT_SUBSCRIPTION = include_str!("insert_subscription.sql");
     pub(crate) WRITE_SETTINGS = include_str!("write_settings.sql");
+    pub(crate) SOURCE_OF = "select source from hooks_relay.push_subscriptions where name = $1 and deleted_at is null";
     pub(crate) ROTATE_SECRET = include_str!("rotate_secret.sql");
     /// The sealed secrets of one subscription, or of all (null), and how it signs.
     pub(crate) SECRETS =

@@ -34,8 +34,6 @@ create view fixture.growing (pattern, buffers) as select e.* from fixture.size, 
     ('push-worker/store::REPORT_INCIDENTS', subscriptions / 2),
     ('inspector/(statements::LIST_SUBSCRIPTIONS|samples::(BACKLOG|TAKE)|sources::(HEADS|LOCATIONS))', subscriptions / 8),
     ('hooksctl/store::LIST_SOURCES', subscriptions / 8),
-    -- A replay can give any subscription the event, so an erasure makes two look-ups for each.
-    ('inspector/store::ERASE', 9 * subscriptions),
     -- The plan of a bulk retry counts the deliveries that it would change.
     ('inspector/statements::PLAN_RETRY', waiting / 30),
     -- Reads the index of pending deliveries, once before a partition is dropped.
