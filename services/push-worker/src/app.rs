@@ -33,7 +33,6 @@ use hooks_core::admin;
 use hooks_core::config::declared;
 use hooks_core::config::{Config, Listen, Service};
 use hooks_core::db::{self, ConnectionOptions, Hint, ListenState, Pool, ReconnectingConnection, Target};
-use hooks_core::dev::is_development;
 use hooks_core::sealed::Keyring;
 use hooks_core::server::{Options, Server};
 use hooks_core::service::{self, Addresses, Reloaded, Skeleton, StartError};
@@ -227,7 +226,6 @@ impl Parts {
             pool: pool.clone(),
             large_bodies: LargeBodies::default(),
             spans,
-            records_errors: is_development(&|name| std::env::var(name).ok()),
             shutdown: shutdown.clone(),
         });
         let claimer = Claimer::new(

@@ -146,9 +146,11 @@ fn first_config() -> String {
         "# yaml-language-server: $schema={NAME}/{SCHEMA_FILE}\n\
          # Created by `hooksctl dev`, which applies changes at once.\n\
          \n\
-         # Allow push subscriptions to send to this machine and its network.\n\
          push:\n\
+         \x20 # Allow push subscriptions to send to this machine and its network.\n\
          \x20 allow_destinations: [loopback, private]\n\
+         \x20 # Store the first 1 KiB of error responses. Off by default, because they can contain personal data.\n\
+         \x20 record_error_responses: true\n\
          \n\
          sources:\n\
          \x20 # Accepts every request with the key in its address. `hooksctl dev` prints the address.\n\

@@ -20,12 +20,17 @@ pub struct TestContext {
 impl TestContext {
     /// `push` is added below `push:` in `hooks.yaml`, after the line that allows loopback.
     pub async fn start(push: &str) -> Self {
-        let relay = Relay::configured(&yaml(push)).await;
+        Self::configured(&yaml(push), &[]).await
+    }
+
+    /// With a whole `hooks.yaml`, and variables for the inspector and the push-worker.
+    pub async fn configured(yaml: &str, env: &[(&str, &str)]) -> Self {
+        let relay = Relay::configured(yaml).await;
         relay.make_token(ADMIN, "pat", &["admin"]).await;
         let start = async |binary: &str, role: &str| {
             let (name, value) = relay.db.env_for(role);
             let launch = Launch::service(binary).config(relay.config.path()).env(name, value);
-            launch.env("HOOKS_SECRET_KEYS", KEYS).start_ready(TIMEOUT).await
+            launch.envs(env.iter().copied()).env("HOOKS_SECRET_KEYS", KEYS).start_ready(TIMEOUT).await
         };
         let inspector = start("hooks-inspector", "inspector").await;
         let worker = start("hooks-push-worker", "push_worker").await;

@@ -107,6 +107,7 @@ async fn dev_starts_a_relay_in_an_empty_folder_and_stops_it() {
             assert!(!logs.contains(word), "{secret} shows in the output");
         }
     }
+    assert!(project.read("hooks.yaml").expect("the file").contains("\n  record_error_responses: true\n"));
     // The other commands find services, token and database automatically.
     let sent = project.run(&["send", "demo"]).await.expect_success();
     assert!(sent.stdout.contains("demo/1 accepted"), "{}", sent.stdout);

@@ -10,7 +10,6 @@ use crate::store;
 use hooks_core::backoff::Reconnect;
 use hooks_core::config::{Config, Outbox};
 use hooks_core::db::{Pool, StoreError, Target};
-use hooks_core::dev::is_development;
 use hooks_core::service::StartError;
 use hooks_core::{ExposeSecret as _, Secret};
 use mover::{Mover, Oldest};
@@ -94,7 +93,7 @@ impl Movers {
             target,
             ingest: self.ingest.clone(),
             pool: self.pool.clone(),
-            checks_role: outbox.database.is_some() && !is_development(&|name| std::env::var(name).ok()),
+            checks_role: outbox.database.is_some(),
             last_key: 0.into(),
             oldest: watch::Sender::new(Oldest::unknown()),
             reloaded: reloaded.clone(),

@@ -49,8 +49,6 @@ pub struct Deliverer {
     pub pool: Pool,
     pub large_bodies: LargeBodies,
     pub spans: Spans,
-    /// Whether to store the beginning of error responses for all subscriptions, as developers expect.
-    pub records_errors: bool,
     pub shutdown: CancellationToken,
 }
 
@@ -167,7 +165,9 @@ pub async fn deliver(deliverer: &Deliverer, mut job: Job) -> Report {
         span::attempted(&deliverer.spans, &job, ended.outcome, ended.status, ended_at, now - began);
     }
     ended.response.truncate(match job.subscription.settings.record_response {
-        0 if deliverer.records_errors && ended.outcome != Outcome::Succeeded => RESPONSE_LIMIT,
+        0 if job.subscription.config.push.record_error_responses && ended.outcome != Outcome::Succeeded => {
+            RESPONSE_LIMIT
+        }
         bytes => bytes.max(0) as usize,
     });
     let sample = Sample {

@@ -32,6 +32,8 @@ pub struct PushSettings {
     pub retry: RetrySchedule,
     /// The retention of finished deliveries and their attempts.
     pub history: Duration,
+    /// Whether to store the beginning of error responses for all subscriptions.
+    pub record_error_responses: bool,
     /// How long events are stored if a subscription has not received them.
     pub backlog_limit: Duration,
     /// The time between maintenance runs.
@@ -94,6 +96,7 @@ impl PushSettings {
             max_connections: super::settings::max_connections(&table, 5, 8),
             retry,
             history: or("history", 30 * 86_400),
+            record_error_responses: table.flag("record_error_responses").unwrap_or(false),
             backlog_limit: table.duration("backlog_limit").unwrap_or(kept),
             maintenance_every: or("maintenance_every", 3600),
             max_lost_claims: table.count("max_lost_claims", 1, 1000).unwrap_or(10) as u32,

@@ -112,8 +112,7 @@ const SECRETS: &[Variable] = &[
         names: &["HOOKS_ENVIRONMENT"],
         meaning: "With `production`, the services and `migrate` refuse to start while a variable contains \
             a public default secret. Sign-in links do not work. With \
-            `development`, the push-worker stores the beginning of every error response, and ingest \
-            does not check the permissions of an outbox's role.",
+            `development`, ingest logs every duplicate, and `hooksctl` in Compose needs no token.",
         ..PLAIN
     },
 ];

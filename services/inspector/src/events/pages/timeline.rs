@@ -167,7 +167,7 @@ fn unrecorded(context: &RequestContext, data: &EventData) -> Markup {
     let found =
         found.filter(|subscription| subscription.settings.record_response == 0 && context.caller.is_admin());
     html! {
-        @if let Some(subscription) = found {
+        @if let Some(subscription) = found.filter(|_| !context.state.config.push.record_error_responses) {
             p.hint {
                 "The text of responses is not recorded. "
                 a href=(format!("/push/{}#settings", subscription.id)) {

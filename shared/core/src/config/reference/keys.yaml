@@ -480,6 +480,13 @@ sections:
         type: duration
         default: 30d
         about: The retention of finished deliveries and their attempts. You cannot retry deleted ones.
+      record_error_responses:
+        type: boolean
+        default: false
+        read_by: [push-worker, inspector]
+        about: >-
+          Stores the first 1,024 bytes of each error response, for all subscriptions without their own
+          `record_response`. Responses can contain personal data.
       backlog_limit:
         type: duration
         default: 60d
