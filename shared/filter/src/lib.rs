@@ -20,7 +20,7 @@ pub use document::{Document, Event, NotJson, split_types};
 pub use error::{FilterError, FilterErrors};
 pub use filter::{Exclusion, Filter};
 pub use index::Index;
-pub use search::{EventSearch, Searched};
+pub use search::{EventSearch, Searched, fold_case};
 pub use setting::{check, setting};
 pub use short::{Operator, Search, SyntaxError, Term, Test, Value};
 

@@ -9,12 +9,13 @@ use std::str::FromStr;
 /// What a user searches for, such as `cus_123 type=invoice.paid`. All parts must match.
 ///
 /// A bare value matches one of the event's ids, or a value that [`Document::each_bare_value`] visits. It must have the
-/// same text: case matters, and `1.5` is not `1.50`. A [`Filter`] rejects bare values, because there they are typos.
+/// same text in any case, so `1.5` is not `1.50`. A [`Filter`] rejects bare values, because there they are typos.
 #[derive(Debug, Clone, Default)]
 pub struct EventSearch {
     values: Vec<String>,
     conditions: Vec<Term>,
     filter: Option<Filter>,
+    hint: Option<String>,
 }
 
 /// An event as a search sees it.
@@ -36,15 +37,17 @@ impl std::fmt::Debug for Searched<'_> {
 
 impl EventSearch {
     /// Reads the short form, with or without bare values, or a filter as JSON. An empty text matches every event.
+    /// A term that is no valid condition is a bare value.
     ///
     /// # Errors
-    /// As [`Filter::read`].
+    /// The text is too long or has `or`, or its conditions do not make a valid filter.
     pub fn parse(text: &str) -> Result<Self, FilterErrors> {
         if text.trim_start().starts_with('{') {
             return Ok(Self { filter: Some(Filter::parse(text)?), ..Self::default() });
         }
-        let terms = Search::parse(text).map_err(|error| FilterErrors::single("search", error.to_string()))?;
-        let mut search = Self::default();
+        let (terms, hint) = Search::parse_leniently(text)
+            .map_err(|error| FilterErrors::single("search", error.to_string()))?;
+        let mut search = Self { hint, ..Self::default() };
         for term in terms.0 {
             match term {
                 Term::Word(value) => search.values.push(value),
@@ -55,6 +58,11 @@ impl EventSearch {
             search.filter = Some(Filter::parse(&Search(search.conditions.clone()).to_json()?)?);
         }
         Ok(search)
+    }
+
+    /// What to tell a user whose search has found nothing, if a term was probably meant otherwise.
+    pub fn hint(&self) -> Option<&str> {
+        self.hint.as_deref()
     }
 
     /// The bare values, without their quotes.
@@ -89,15 +97,26 @@ impl EventSearch {
 
     fn has_values(&self, event: &Searched<'_>) -> bool {
         let mut missing: Vec<&str> = self.values.iter().map(String::as_str).collect();
-        missing.retain(|value| !event.ids.contains(value));
+        missing.retain(|value| !event.ids.iter().any(|id| is_same(value, id)));
         if !missing.is_empty() {
             event.document.each_bare_value(event.is_credential, &mut |found| {
-                missing.retain(|value| *value != found);
+                missing.retain(|value| !is_same(value, found));
                 !missing.is_empty()
             });
         }
         missing.is_empty()
     }
+}
+
+/// The form in which searches compare text. Upper case has one form for letters that have several in lower case, such
+/// as `ß` and `ss`.
+pub fn fold_case(text: &str) -> String {
+    text.to_uppercase()
+}
+
+/// Compares as [`fold_case`] does, but copies nothing and stops at the first difference.
+fn is_same(one: &str, other: &str) -> bool {
+    one.chars().flat_map(char::to_uppercase).eq(other.chars().flat_map(char::to_uppercase))
 }
 
 impl From<Filter> for EventSearch {

@@ -72,7 +72,7 @@ export async function search({ admin: ada, step }) {
     await ada.getByRole("searchbox").fill(text);
     await press(ada, "Search");
   };
-  await search("= x");
+  await search("a=1 or b=2");
   await ada.getByRole("alert").waitFor();
   await go(ada, "/events");
   await search("walk-3");

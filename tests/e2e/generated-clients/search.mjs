@@ -72,13 +72,14 @@ const scanned = events.map(({ name, payload }) => {
   const length = String(Buffer.byteLength(JSON.stringify(payload)));
   return new Set([name, length, ...texts(payload)]);
 });
+const folded = scanned.map((own) => new Set([...own].map((text) => text.toUpperCase())));
 // What fetch sends with every request.
-const IN_HEADERS = /^(\*|\*\/\*|node|undici|cors|keep-alive)$/;
+const IN_HEADERS = /^(\*|\*\/\*|node|undici|cors|keep-alive)$/i;
 const isUsable = (text) => text.length <= 500 && !text.includes('\0') && !IN_HEADERS.test(text);
 for (let number = 0; number < QUERIES; number += 1) {
   const value = pick([...pick(scanned)].filter(isUsable));
   const query = /^[\w@.-]+$/.test(value) && !/^(and|or)$/i.test(value) ? value : `"${value.replace(/["\\]/g, '\\$&')}"`;
-  const expected = scanned.flatMap((own, index) => (own.has(value) ? [index + 1] : []));
+  const expected = folded.flatMap((own, index) => (own.has(value.toUpperCase()) ? [index + 1] : []));
   const searched = await sequences(inspector, `/api/events?source=billing&limit=100&q=${encodeURIComponent(query)}`);
   assert.deepEqual(searched, expected, query);
   // Subscribe has no index, so each search reads all payloads.

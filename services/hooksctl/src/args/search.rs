@@ -1,29 +1,86 @@
 //! The search of the commands that find stored events.
 
-use crate::error::CommandError;
+use crate::error::{CommandError, Exit, ExitExt as _};
+use crate::output::{note, printable};
 use hooks_filter::EventSearch;
 
-/// A search in the syntax of the web pages, as arguments or as an option.
+/// A source, and a search in the syntax of the web pages or a text to scan for.
 #[derive(Debug, clap::Args)]
 pub struct SearchArgs {
+    /// Source of the events [default: all]
+    ///
+    /// A first argument that cannot be a name, such as ada@example.com, starts the search. To search all sources for a
+    /// word such as cus_123, use --where.
+    source: Option<String>,
     /// Any value, or a condition such as body.amount>=1000
-    #[arg(conflicts_with = "filter")]
     search: Vec<String>,
     /// The same search as an option
     ///
     /// Values, a filter in the short form, or both: 'cus_123 type=invoice.paid'. Or a filter in JSON.
     #[arg(long = "where", value_name = "SEARCH")]
     filter: Option<String>,
+    /// Events with this text anywhere; - reads it
+    ///
+    /// Finds the same events as `events erase --containing`. It sees unmasked headers, so only administrators may use
+    /// it. It also talks to the inspector.
+    #[arg(long, value_name = "TEXT")]
+    containing: Option<String>,
+}
+
+/// The events that [`SearchArgs`] select.
+pub struct Selection {
+    /// None for all sources.
+    pub source: Option<String>,
+    /// The search as one text. None if it selects every event.
+    pub text: Option<String>,
+    pub search: EventSearch,
+    pub containing: Option<String>,
 }
 
 impl SearchArgs {
-    /// The search as one text. None if it selects every event.
-    ///
     /// # Errors
-    /// The search is invalid.
-    pub fn text(&self) -> Result<Option<String>, CommandError> {
-        let text = self.filter.clone().unwrap_or_else(|| self.search.join(" "));
+    /// The search is invalid, or is given in two ways.
+    pub fn read(&self) -> anyhow::Result<Selection> {
+        let is_name = |word: &String| word.chars().all(|c| c.is_ascii_alphanumeric() || "._-".contains(c));
+        let first = self.source.iter().filter(|word| !is_name(word));
+        let words: Vec<&str> = first.chain(&self.search).map(String::as_str).collect();
+        let ways = [!words.is_empty(), self.filter.is_some(), self.containing.is_some()];
+        if ways.into_iter().filter(|is_used| *is_used).count() > 1 {
+            return Err(CommandError::usage("use only one of a search, --where and --containing").into());
+        }
+        let text = self.filter.clone().unwrap_or_else(|| words.join(" "));
         let search = EventSearch::parse(&text).map_err(|errors| CommandError::usage(errors.to_string()))?;
-        Ok((!search.is_empty()).then_some(text))
+        Ok(Selection {
+            source: self.source.clone().filter(is_name),
+            text: (!search.is_empty()).then_some(text),
+            search,
+            containing: read_containing(self.containing.as_deref())?,
+        })
     }
+}
+
+impl Selection {
+    /// Explains a term that was probably meant otherwise. For a search that has found nothing.
+    pub fn print_hint(&self) {
+        if let Some(hint) = self.search.hint() {
+            note(&printable(hint));
+        }
+    }
+
+    /// Adds advice if the source is unknown, because it may have been meant as a value.
+    pub fn explain(&self, error: anyhow::Error) -> anyhow::Error {
+        let Some(word) = self.source.as_ref().filter(|_| error.is_exit(Exit::NotFound)) else { return error };
+        CommandError::not_found(format!(
+            "{error:#}\nTo search all sources for this value, use --where {word}"
+        ))
+        .into()
+    }
+}
+
+/// The text of `--containing`. `-` stands for a line of standard input.
+pub fn read_containing(option: Option<&str>) -> std::io::Result<Option<String>> {
+    Ok(match option {
+        Some("-") => Some(std::io::stdin().lines().next().transpose()?.unwrap_or_default()),
+        text => text.map(str::to_owned),
+    })
 }

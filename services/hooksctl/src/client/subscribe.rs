@@ -11,6 +11,7 @@ use futures_util::{Stream, StreamExt as _, TryStreamExt as _, stream};
 use hooks_api::subscribe::{
     CountQuery, EventCount, EventDetail, EventQuery, EventSummary, Order, SourceList,
 };
+use hooks_core::config::SYSTEM_SOURCE;
 use hooks_core::export::reopen;
 use hooks_filter::Filter;
 use reqwest::Method;
@@ -49,6 +50,21 @@ impl Endpoint {
     /// The sources that the token can read.
     pub async fn sources(&self) -> Result<Vec<String>> {
         Ok(self.get::<SourceList>(self.url(&["subscribe"]), "list of sources").await?.sources)
+    }
+
+    /// The sources of a list or an export that names none. As on the web pages, removed sources are among them, and the
+    /// relay's own is not.
+    pub async fn searched_sources(&self) -> Result<Vec<String>> {
+        let url = self.query_url(&["subscribe"], &[("removed", "1")])?;
+        let SourceList { mut sources } = self.get(url, "list of sources").await?;
+        if sources.is_empty() {
+            return Err(CommandError::rejected(
+                "the token may read no source; use one with a source in its scopes",
+            )
+            .into());
+        }
+        sources.retain(|source| source != SYSTEM_SOURCE);
+        Ok(sources)
     }
 
     /// The sequence of the newest event, or 0 if the source is empty.

@@ -2,22 +2,24 @@
 
 mod erase;
 mod export;
+mod plan;
 
 use crate::args::Global;
 use crate::args::event_name::{EventArg, EventName};
-use crate::args::search::SearchArgs;
+use crate::args::search::{SearchArgs, Selection};
 use crate::args::timestamp::parse_timestamp;
 use crate::client::Endpoint;
 use crate::client::stream::{Message, MessageBody};
 use crate::error::CommandError;
 use crate::output::fields::{List, facts, time};
 use crate::output::{
-    Colour, Column, Paint, cut, cut_line, displayable, line, note, printable, quoted, raw, size,
-    stdout_is_terminal, step, with_commands,
+    Colour, Column, Paint, cut, cut_line, displayable, line, note, printable, raw, size, stdout_is_terminal,
+    step, with_commands,
 };
 use anyhow::Result;
 use hooks_api::subscribe::{EventDetail, EventQuery, EventSummary, Order};
 use hooks_api::{Timestamp, events};
+use hooks_core::config::SYSTEM_SOURCE;
 use hooks_core::event::Header;
 use serde_json::Value;
 use std::borrow::Cow;
@@ -37,22 +39,20 @@ pub enum Command {
 ///
 ///   hooksctl events list demo ada@example.com type=order.paid headers.x-region=eu
 ///
-/// Talks to: the subscribe service, which checks up to 20,000 events and says how far it got. A search uses the
-/// inspector's index instead if the token may, and the only other options are --from, --until and --limit.
+/// Talks to: the subscribe service, which checks up to 20,000 events of each source and says how far it got. A search
+/// uses the inspector's index instead if the token may, and the only other options are --from, --until and --limit.
 #[derive(Debug, clap::Args)]
 pub struct ListArgs {
-    /// Source of the events
-    source: String,
     #[command(flatten)]
     search: SearchArgs,
     /// Number of events
     #[arg(long, short = 'n', default_value = "20", value_parser = clap::value_parser!(u64).range(1..))]
     limit: u64,
     /// Only events with a higher number
-    #[arg(long, value_name = "NUMBER")]
+    #[arg(long, value_name = "NUMBER", conflicts_with = "containing")]
     after: Option<i64>,
     /// Only events with a lower number
-    #[arg(long, value_name = "NUMBER")]
+    #[arg(long, value_name = "NUMBER", conflicts_with = "containing")]
     before: Option<i64>,
     /// Received since then: RFC 3339, or 2h
     #[arg(long, value_parser = parse_timestamp, value_name = "TIME")]
@@ -61,10 +61,10 @@ pub struct ListArgs {
     #[arg(long, value_parser = parse_timestamp, value_name = "TIME")]
     until: Option<Timestamp>,
     /// Only with this provider's id
-    #[arg(long, value_name = "ID")]
+    #[arg(long, value_name = "ID", conflicts_with = "containing")]
     provider_id: Option<String>,
     /// Only of this type
-    #[arg(long = "type", value_name = "TYPE")]
+    #[arg(long = "type", value_name = "TYPE", conflicts_with = "containing")]
     event_type: Option<String>,
     /// Oldest first
     #[arg(long)]
@@ -94,29 +94,112 @@ pub async fn run(global: &Global, command: Command) -> Result<()> {
     }
 }
 
-async fn list(global: &Global, args: ListArgs) -> Result<()> {
-    let search = args.search.text()?;
-    let more = match search_index(global, &args, search.as_deref()).await {
-        Some((events, more)) => {
-            List::new(global.json, &COLUMNS).print(&events, |event| cells(&args.source, event))?;
-            (!events.is_empty()).then_some(more)
+impl ListArgs {
+    fn limit(&self) -> usize {
+        usize::try_from(self.limit).unwrap_or(usize::MAX)
+    }
+
+    /// Sorts events of several sources, and keeps those within the limit. Returns whether there were more.
+    fn keep_first<T>(&self, events: &mut Vec<T>, position: impl Fn(&T) -> (Timestamp, i64)) -> bool {
+        events.sort_by_key(position);
+        if !self.asc {
+            events.reverse();
         }
-        None => list_stored(global, &args, search.clone()).await?,
+        let more = events.len() > self.limit();
+        events.truncate(self.limit());
+        more
+    }
+}
+
+/// A row of the list.
+#[derive(serde::Serialize)]
+struct Listed {
+    source: String,
+    #[serde(flatten)]
+    event: EventSummary,
+}
+
+async fn list(global: &Global, args: ListArgs) -> Result<()> {
+    let selection = args.search.read()?;
+    if selection.source.is_none() && args.after.or(args.before).is_some() {
+        return Err(CommandError::usage(
+            "--after and --before need a source, because each has its own numbers",
+        )
+        .into());
+    }
+    if let Some(mut found) = plan::scan(global, &selection, args.from, args.until).await? {
+        let more = args.keep_first(&mut found.events, |event| (event.received_at, event.sequence));
+        List::new(global.json, &plan::COLUMNS).print(&found.events, plan::cells)?;
+        if more {
+            note("There are more. Show them with --limit.");
+        }
+        return Ok(());
+    }
+    let (mut list, mut printed) = (List::new(global.json, &COLUMNS), 0);
+    let mut print = |events: Vec<Listed>| {
+        printed += events.len();
+        list.print(&events, cells)
     };
-    match more {
-        None if !global.json => note(&empty_message(&args, search.as_deref())),
-        Some(true) => note("There are more. Show them with --limit or --before."),
-        _ => {}
+    let search = selection.text.as_deref();
+    let rest = match (search_index(global, &args, &selection).await, &selection.source) {
+        (Some((events, rest)), _) => print(events).map(|()| rest),
+        (None, Some(source)) => list_source(&global.subscribe()?, &args, source, search, print).await,
+        (None, None) => list_all(&global.subscribe()?, &args, search, print).await,
+    };
+    match rest.map_err(|error| selection.explain(error))? {
+        Rest::Nothing if printed == 0 && !global.json => note(&empty_message(&args, &selection)),
+        Rest::More if selection.source.is_some() => {
+            note("There are more. Show them with --limit or --before.")
+        }
+        Rest::More => note("There are more. Show them with --limit."),
+        Rest::Nothing | Rest::NotSearched => {}
+    }
+    if printed == 0 {
+        selection.print_hint();
     }
     Ok(())
+}
+
+/// What follows the events of a list. Of several sources, the greatest counts.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Rest {
+    Nothing,
+    NotSearched,
+    More,
+}
+
+/// Merges the lists of all sources.
+async fn list_all(
+    endpoint: &Endpoint,
+    args: &ListArgs,
+    search: Option<&str>,
+    print: impl FnOnce(Vec<Listed>) -> Result<()>,
+) -> Result<Rest> {
+    let (mut all, mut rest) = (Vec::new(), Rest::Nothing);
+    for source in endpoint.searched_sources().await? {
+        let collect = |events: Vec<Listed>| {
+            all.extend(events);
+            Ok(())
+        };
+        rest = rest.max(list_source(endpoint, args, &source, search, collect).await?);
+        if args.keep_first(&mut all, |row: &Listed| (row.event.received_at, row.event.sequence)) {
+            rest = Rest::More;
+        }
+    }
+    print(all).map(|()| rest)
 }
 
 /// How many pages to request for a search. The server checks up to 1,000 events for each.
 const MAX_FILTERED_PAGES: u32 = 20;
 
-/// Prints the events that match the options. Returns whether there are more, or `None` if there are none at all.
-async fn list_stored(global: &Global, args: &ListArgs, search: Option<String>) -> Result<Option<bool>> {
-    let (endpoint, source) = (global.subscribe()?, &args.source);
+/// Passes on the events of a source that match the options, page by page.
+async fn list_source(
+    endpoint: &Endpoint,
+    args: &ListArgs,
+    source: &str,
+    search: Option<&str>,
+    mut found: impl FnMut(Vec<Listed>) -> Result<()>,
+) -> Result<Rest> {
     let query = EventQuery {
         after: args.after,
         before: args.before,
@@ -125,20 +208,21 @@ async fn list_stored(global: &Global, args: &ListArgs, search: Option<String>) -
         delivery_id: args.provider_id.clone(),
         event_type: args.event_type.clone(),
         filter: None,
-        q: search,
+        q: search.map(str::to_owned),
         order: args.asc.then_some(Order::OldestFirst),
         limit: i64::try_from(args.limit).ok(),
     };
-    let limit = usize::try_from(args.limit).unwrap_or(usize::MAX);
-    let (mut list, mut printed, mut searched) = (List::new(global.json, &COLUMNS), 0, 0);
+    let (mut missing, mut searched) = (args.limit(), 0);
     let mut pages = endpoint.event_pages(source, &query)?;
     while let Some(page) = pages.next().await? {
-        let events = &page[..page.len().min(limit - printed)];
-        list.print(events, |event| cells(source, event))?;
-        printed += events.len();
-        if printed == limit {
-            return Ok(Some(events.len() < page.len() || pages.has_next()));
+        let count = page.len();
+        found(
+            page.into_iter().take(missing).map(|event| Listed { source: source.to_owned(), event }).collect(),
+        )?;
+        if count >= missing {
+            return Ok(if count > missing || pages.has_next() { Rest::More } else { Rest::Nothing });
         }
+        missing -= count;
         searched += 1;
         let position = |next: EventQuery| if args.asc { next.after } else { next.before };
         if query.q.is_some()
@@ -147,10 +231,10 @@ async fn list_stored(global: &Global, args: &ListArgs, search: Option<String>) -
         {
             let option = if args.asc { "after" } else { "before" };
             note(&format!("Searched up to {source}/{number}. Continue there with --{option} {number}."));
-            return Ok(Some(false));
+            return Ok(Rest::NotSearched);
         }
     }
-    Ok((printed > 0).then_some(false))
+    Ok(Rest::Nothing)
 }
 
 /// The events that the inspector's index finds, and whether there are more. None if subscribe has to scan instead: the
@@ -158,8 +242,8 @@ async fn list_stored(global: &Global, args: &ListArgs, search: Option<String>) -
 async fn search_index(
     global: &Global,
     args: &ListArgs,
-    search: Option<&str>,
-) -> Option<(Vec<EventSummary>, bool)> {
+    selection: &Selection,
+) -> Option<(Vec<Listed>, Rest)> {
     let needs_scan = args.asc
         || args.after.or(args.before).is_some()
         || args.provider_id.is_some()
@@ -168,28 +252,42 @@ async fn search_index(
     if needs_scan || global.server.is_some() && global.inspector.is_none() {
         return None;
     }
-    let all = events::EventQuery { source: Some(args.source.clone()), ..events::EventQuery::default() };
-    let query =
-        events::EventQuery { q: Some(search?.to_owned()), from: args.from, until: args.until, ..all.clone() };
-    let (inspector, limit) = (global.inspector().ok()?, usize::try_from(args.limit).unwrap_or(usize::MAX));
-    let (found, more) = inspector.search_events(&query).ok()?.take(limit).await.ok()?;
+    let Selection { source, text, .. } = selection;
+    if source.is_some() && text.is_none() {
+        return None;
+    }
+    let all = events::EventQuery { source: source.clone(), ..events::EventQuery::default() };
+    let query = events::EventQuery { q: text.clone(), from: args.from, until: args.until, ..all.clone() };
+    let inspector = global.inspector().ok()?;
+    let (mut pages, mut found) = (inspector.search_events(&query).ok()?, Vec::new());
+    while found.len() < args.limit()
+        && let Some(mut page) = pages.next().await.ok()?
+    {
+        page.retain(|event| event.erased_at.is_none() && (source.is_some() || event.source != SYSTEM_SOURCE));
+        found.extend(
+            page.into_iter().map(|event| Listed { source: event.source.clone(), event: event.into() }),
+        );
+    }
     if found.is_empty() {
         // The inspector also returns an empty list for a source that is misspelt or that the token may not see.
         inspector.search_events(&all).ok()?.find(|_| true).await.ok()??;
     }
-    Some((found.into_iter().map(EventSummary::from).collect(), more))
+    let rest = if found.len() > args.limit() || pages.has_next() { Rest::More } else { Rest::Nothing };
+    found.truncate(args.limit());
+    Some((found, rest))
 }
 
-fn empty_message(args: &ListArgs, search: Option<&str>) -> String {
-    let source = &args.source;
+fn empty_message(args: &ListArgs, selection: &Selection) -> String {
+    let source = selection.source.as_deref();
+    let none = source.map_or("No events".to_owned(), |source| format!("No events of {source}"));
     let filtered = args.after.or(args.before).is_some()
         || args.from.or(args.until).is_some()
         || args.provider_id.is_some()
         || args.event_type.is_some();
-    if let Some(search) = search {
-        let list = |search: &str| format!("hooksctl events list {} {search}", quoted(source));
+    if let Some(search) = &selection.text {
+        let list = |search: &str| format!("hooksctl events list {} {search}", source.unwrap_or("--where"));
         return with_commands(
-            &format!("No events of {source} match `{}`. Search for", printable(search)),
+            &format!("{none} match `{}`. Search for", printable(search)),
             &[
                 ("a whole value", &list("ada@example.com")),
                 ("one with spaces or =", &list("'\"Ada Lovelace\"'")),
@@ -199,11 +297,11 @@ fn empty_message(args: &ListArgs, search: Option<&str>) -> String {
         );
     }
     if filtered {
-        return format!("No events of {source} match these options.");
+        return format!("{none} match these options.");
     }
     with_commands(
-        &format!("No events of {source} yet. Send one:"),
-        &[("", &format!("hooksctl send {source}"))],
+        &format!("{none} yet. Send one:"),
+        &[("", &format!("hooksctl send {}", source.unwrap_or("SOURCE")))],
     )
 }
 
@@ -215,7 +313,7 @@ const COLUMNS: [Column; 5] = [
     Column::left("Provider's id"),
 ];
 
-fn cells(source: &str, event: &EventSummary) -> Vec<String> {
+fn cells(Listed { source, event }: &Listed) -> Vec<String> {
     let paint = Paint::stdout();
     vec![
         paint.paint(Colour::Faint, &format!("{source}/{}", event.sequence)),

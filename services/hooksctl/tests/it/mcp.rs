@@ -130,6 +130,7 @@ async fn bad_arguments_name_the_argument_and_the_server_continues() {
         ("list_events", json!({"source": "nosuch"}), "no source `nosuch`"),
         ("list_events", json!({"source": "demo", "limit": 101}), "limit: must be a number from 1 to 100"),
         ("list_events", json!({"source": "demo", "before": "3"}), "before: invalid type"),
+        ("list_events", json!({"source": "demo", "containing": "ada"}), "containing"),
         ("list_events", json!({"source": "demo", "where": "{"}), "where: "),
         ("get_event", json!({"event": "x".repeat(100_000)}), "event: "),
         ("get_event", json!({"event": "demo/9"}), "no event demo/9"),
@@ -193,6 +194,8 @@ async fn listener_token_searches_and_waits_but_cannot_explain() {
     assert_eq!((&page["events"][0]["event"], &page["next_before"]), (&json!("demo/3"), &json!(3)));
     let page = agent.call("list_events", json!({"source": "demo", "where": "n>1", "before": 3})).await;
     assert_eq!((&page["events"][0]["event"], &page["next_before"]), (&json!("demo/2"), &Value::Null));
+    let page = agent.call("list_events", json!({"source": "demo", "where": "n:2"})).await;
+    assert!(page["hint"].to_string().contains("`n=2`"), "{page}");
     let found = agent.call("wait_for_event", json!({"source": "demo", "where": "cus_2", "after": 0})).await;
     assert_eq!((&found["event"]["event"], &found["next_after"]), (&json!("demo/2"), &json!(2)));
     let none = agent.call("wait_for_event", json!({"source": "demo", "timeout_seconds": 0})).await;

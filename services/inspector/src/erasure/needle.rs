@@ -4,7 +4,7 @@
 use crate::http::error::Error;
 use bytes::Bytes;
 use hooks_core::event::Header;
-use hooks_filter::BodyFormat;
+use hooks_filter::{BodyFormat, fold_case};
 use percent_encoding::percent_decode_str;
 use std::borrow::Cow;
 use std::ops::RangeInclusive;
@@ -34,7 +34,7 @@ impl Needle {
             let (min, max) = LENGTH.into_inner();
             return Err(Error::invalid(format!("containing: must have {min} to {max} characters")));
         }
-        Ok(Self(fold(text.trim())))
+        Ok(Self(fold_case(text.trim())))
     }
 
     pub fn search(&self, target: &[u8], headers: &[Header], body: &Bytes) -> Finding {
@@ -58,7 +58,7 @@ impl Needle {
 
     /// Compares before and after each step of decoding, because the text may itself look encoded.
     fn is_in_decoded(&self, text: &str) -> bool {
-        let is_in = |text: &str| fold(text).contains(&self.0);
+        let is_in = |text: &str| fold_case(text).contains(&self.0);
         if is_in(text) {
             return true;
         }
@@ -97,11 +97,6 @@ fn as_text(bytes: &[u8]) -> Cow<'_, str> {
         text.extend(chunk.invalid().iter().copied().map(char::from));
     }
     text.into()
-}
-
-/// Upper case has one form for letters that have several in lower case, such as `ß` and `ss`.
-fn fold(text: &str) -> String {
-    text.to_uppercase()
 }
 
 /// None if the text has no escapes.

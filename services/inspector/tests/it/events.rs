@@ -207,7 +207,7 @@ async fn events_are_found_by_headers_body_id_and_type() {
             assert_eq!(found.len(), count, "{query}: {found:?}");
         }
     }
-    let bad = app.get(As::Token(&admin), "/api/events?q=%3D").await;
+    let bad = app.get(As::Token(&admin), "/api/events?q=a+or+b").await;
     assert_eq!((bad.status, bad.json()["error"]["code"].clone()), (400, json!("invalid")));
     assert_eq!(app.get(As::Token(&admin), "/api/events?q=%00").await.status, 400);
 }

@@ -30,5 +30,5 @@ async fn download_has_the_events_of_the_list_with_credentials_masked() {
     assert_eq!(lines[1]["path"], "/ingest/alpha?token=***&n=0");
     assert_eq!(download("q=ada&last=1h").await.len(), 1);
     assert!(download("source=beta").await.is_empty());
-    assert_eq!(app.get(As::Browser(&member), "/events/export?q=a%3D").await.status, 400);
+    assert_eq!(app.get(As::Browser(&member), "/events/export?q=a+or+b").await.status, 400);
 }

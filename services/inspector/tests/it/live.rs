@@ -181,7 +181,7 @@ async fn invalid_position_is_rejected() {
 async fn invalid_live_filter_is_rejected() {
     let app = TestApp::open().await;
     let ada = app.user("admin", "ada@example.com", &[]).await;
-    let response = app.get(As::Browser(&ada), "/events/live?q=%3D%20x").await;
+    let response = app.get(As::Browser(&ada), "/events/live?q=a+or+b").await;
     assert_eq!(response.status, 400, "{}", response.text());
     let unknown = app.get(As::Token(&app.admin_token().await), "/api/events/live?push=failed").await;
     assert_eq!(unknown.status, 400, "{}", unknown.text());

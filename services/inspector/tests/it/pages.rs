@@ -46,6 +46,7 @@ async fn every_page_opens_for_an_administrator_and_is_well_formed() {
         "/events",
         "/events?q=a%3D1",
         "/events?q=%3D",
+        "/events?q=a+or+b",
         "/events?push=failed",
         "/events?q=x&from=2026-05-09T14:00",
         "/events?last=15m&source=alpha",

@@ -174,7 +174,7 @@ async fn right_guess_of_a_credential_gets_the_same_response_as_a_wrong_one() {
         from events, generate_series(1, 2500) n";
     app.db.execute(copies, &[]).await;
     app.indexed().await;
-    for guess in ["wrong", "right", "s3cret", "headers.x-passphrase=right"] {
+    for guess in ["wrong", "right", "RIGHT", "s3cret", "headers.x-passphrase=right"] {
         let response = app.get(As::Token(&admin), &format!("/api/events?q={guess}")).await;
         assert_eq!(response.json(), json!({"items": []}), "{guess}");
     }
@@ -317,4 +317,33 @@ async fn indexer_waits_for_the_end_of_a_burst_and_search_misses_nothing() {
     client.batch_execute(end).await.expect("the end of the burst");
     app.indexed().await;
     assert_eq!(search(&app, &admin, "tel2").await, [2]);
+}
+
+#[tokio::test]
+async fn page_and_its_export_find_values_in_any_case_and_explain_misses() {
+    let app = TestApp::open().await;
+    let ada = app.user("admin", "root@example.com", &[]).await;
+    store(&app, "alpha", "1 hour", &[json!({"to": "ada@example.com", "id": "wamid.NQ=="})]).await;
+    store(&app, "removed", "1 hour", &[json!({"to": "Ada@Example.com", "name": "Zoë Strauß", "urn": "a:b"})])
+        .await;
+    app.indexed().await;
+    for (text, count, advice) in [
+        ("ADA@example.com", 2, "whole values only"),
+        ("\"ZOË STRAUSS\"", 1, "whole values only"),
+        ("to=ada@example.com", 1, ""),
+        ("wamid.NQ==", 1, ""),
+        ("a:b", 1, ""),
+        ("type:a.x", 0, "type=a.x"),
+        ("-type:a.x", 0, "type!=a.x"),
+        ("ada@*", 0, "FIELD=ada@*"),
+        ("to=~ada", 0, "regular expressions are not supported"),
+        ("wamid.NQ== ada@example.com", 0, "put it in double quotes"),
+    ] {
+        let q: String = byte_serialize(text.as_bytes()).collect();
+        let page = app.get(As::Browser(&ada), &format!("/events?q={q}")).await.text();
+        assert_eq!(page.matches("<tr id=\"event-").count(), count, "{text}");
+        assert!(page.contains(advice) && (count == 0 || !page.contains("searched as")), "{text}: {page}");
+        let export = app.get(As::Browser(&ada), &format!("/events/export?q={q}")).await.text();
+        assert_eq!(export.lines().count(), count, "{text}");
+    }
 }

@@ -200,13 +200,23 @@ fn chunks(
     })
 }
 
-/// Returns the source if it is configured and the token may read it.
+/// Returns the source if it is configured or has had events, and the token may read it.
 async fn authorize_source(context: &RequestContext, source: &str) -> Result<String, RequestError> {
     authorized_token(context, source).await.map(|_| source.to_owned())
 }
 
 /// As [`authorize_source`], but returns the token.
 async fn authorized_token(context: &RequestContext, source: &str) -> Result<Token, RequestError> {
-    context.service.hub.find(source).await?.ok_or(RequestError::UnknownSource)?;
-    auth::authorize(context, &[source.to_owned()]).await
+    let is_configured = context.service.hub.find(source).await?.is_some();
+    match auth::authorize(context, &[source.to_owned()]).await {
+        result if is_configured => result,
+        Ok(token) if used_sources(context).await?.iter().any(|used| used == source) => Ok(token),
+        // Only its readers learn that a removed source has existed.
+        Ok(_) | Err(RequestError::Unauthorized | RequestError::Forbidden) => Err(RequestError::UnknownSource),
+        Err(error) => Err(error),
+    }
+}
+
+pub(super) async fn used_sources(context: &RequestContext) -> Result<Vec<String>, RequestError> {
+    Ok(context.service.database.run(async move |connection| store::used_sources(&connection).await).await?)
 }

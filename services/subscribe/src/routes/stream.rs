@@ -58,12 +58,20 @@ pub(super) async fn subscribe_several(
 ) -> Result<Either<EventStream, Json<SourceList>>, RequestError> {
     // Only clients with a token learn which sources exist.
     let token = auth::valid_token(&context).await?;
-    let MultiStreamQuery { sources, since, filter: filter_text, notices } = query?;
+    let MultiStreamQuery { sources, since, filter: filter_text, notices, removed } = query?;
     if sources.is_empty() {
         context.service.hub.sources_loaded().await?;
         let mut sources = context.service.hub.sources();
+        if removed {
+            sources.extend(super::events::used_sources(&context).await?);
+            sources.sort_unstable();
+            sources.dedup();
+        }
         sources.retain(|source| token.may_read(source));
         return Ok(Either::Right(Json(SourceList { sources })));
+    }
+    if removed {
+        return Err(FieldError::new("removed", "cannot be combined with `source`").into());
     }
     let query = Ok(StreamQuery { since, filter: filter_text, notices });
     let request = StreamRequest { sources, is_merged: true, query, last_event_id, filter };

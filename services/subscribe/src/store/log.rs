@@ -38,6 +38,7 @@ hooks_core::statements! {
          limit 1";
     /// The locations that the verifiers of source $1 have used.
     LOCATIONS = "select credentials, scheme_headers from hooks_relay.sources where name = $1";
+    USED_SOURCES = "select source from hooks_relay.source_heads where last_sequence > 0";
     ERASURE_REVISION = "select change_id from hooks_relay.erasure_revision";
     ERASED_AMONG = "select sequence from hooks_relay.erased_events where source = $1 and sequence = any($2)";
     PAGE = include_str!("page.sql");
@@ -149,6 +150,11 @@ pub async fn erased_among(
 pub async fn locations(connection: &Connection, source: &str) -> Result<Locations, Error> {
     let Some(row) = connection.row(LOCATIONS, &[&source]).await? else { return Ok(Locations::default()) };
     Ok(Locations { credentials: row.try_get("credentials")?, scheme_headers: row.try_get("scheme_headers")? })
+}
+
+/// The sources that have had events, whether or not they are still configured.
+pub async fn used_sources(connection: &Connection) -> Result<Vec<String>, Error> {
+    connection.rows(USED_SOURCES, &[]).await?.iter().map(|row| row.try_get("source")).collect()
 }
 
 /// Which events of one day to read.

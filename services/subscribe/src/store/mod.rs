@@ -12,7 +12,7 @@ pub use list::{ListPage, Listed, list};
 pub use listeners::{ListenerRow, delete_listeners, upsert_listeners};
 pub use log::{
     DayQuery, Head, PageRow, Stored, between, body, count_after, erased_among, erasure_revision, event,
-    heads, locations, newest, page,
+    heads, locations, newest, page, used_sources,
 };
 pub use push::deliveries;
 pub use replays::{ReplayRow, replay_head, replays};

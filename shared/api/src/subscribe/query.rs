@@ -130,6 +130,10 @@ pub struct MultiStreamQuery {
     #[serde(with = "flag", skip_serializing_if = "std::ops::Not::not")]
     #[param(value_type = Option<String>)]
     pub notices: bool,
+    /// `1`, without `source`: also list the removed sources that have had events
+    #[serde(with = "flag", skip_serializing_if = "std::ops::Not::not")]
+    #[param(value_type = Option<String>)]
+    pub removed: bool,
 }
 
 impl MultiStreamQuery {

@@ -102,16 +102,66 @@ impl Search {
     /// # Errors
     /// The first syntax error, or a text of more than 8 KiB.
     pub fn parse(text: &str) -> Result<Self, SyntaxError> {
+        Self::read(text, Reader::term)
+    }
+
+    /// Like [`Self::parse`], but a term that is no valid condition is a bare value. Also returns advice on the first
+    /// term that was probably meant otherwise.
+    pub(crate) fn parse_leniently(text: &str) -> Result<(Self, Option<String>), SyntaxError> {
+        let mut hint = None;
+        let search = Self::read(text, |reader| {
+            let (start, word) = (reader.at, reader.word());
+            let term = reader.term().unwrap_or_else(|SyntaxError { problem, .. }| {
+                hint.get_or_insert_with(|| {
+                    format!("`{word}` was searched as a value. As a condition: {problem}.")
+                });
+                reader.at = start + word.len();
+                Term::Word(word.to_owned())
+            });
+            hint = hint.take().or_else(|| advice(word, &term));
+            Ok(term)
+        })?;
+        Ok((search, hint))
+    }
+
+    fn read<'a>(
+        text: &'a str,
+        mut term: impl FnMut(&mut Reader<'a>) -> Result<Term, SyntaxError>,
+    ) -> Result<Self, SyntaxError> {
         let mut reader = Reader { text, at: 0 };
         if text.len() > MAX_BYTES {
             return Err(reader.error(format!("expected at most {MAX_BYTES} bytes, not {}", text.len())));
         }
         let mut terms = Vec::new();
         while reader.skip_joiners()? {
-            terms.push(reader.term()?);
+            terms.push(term(&mut reader)?);
         }
         Ok(Self(terms))
     }
+}
+
+/// Advice on a valid term that looks like a mistake. `word` is the term as typed, up to the first space.
+fn advice(word: &str, term: &Term) -> Option<String> {
+    if let Term::Field { name, .. } = term {
+        // A URL with a query, or Base64 before another term.
+        let is_value = name.contains("://") || word.len() > name.len() && word.trim_end_matches('=') == name;
+        return is_value.then(|| {
+            format!("`{word}` was read as a condition. If it is a value, put it in double quotes.")
+        });
+    }
+    let is_field = |name: &str| {
+        name.starts_with(char::is_alphabetic)
+            && name.chars().all(|c| c.is_alphanumeric() || "._-".contains(c))
+    };
+    let (operator, rest) = word.strip_prefix(['-', '!']).map_or(("=", word), |rest| ("!=", rest));
+    let example = match rest.trim_start_matches('@').split_once([':', '~']) {
+        Some((name, value)) if is_field(name) && !value.starts_with("//") => {
+            format!("{name}{operator}{value}")
+        }
+        None if word.contains('*') && !word.starts_with('"') => format!("FIELD={word}"),
+        _ => return None,
+    };
+    Some(format!("`{word}` was searched as a value. To compare a field, write `{example}`."))
 }
 
 struct Reader<'a> {

@@ -19,6 +19,7 @@ fn bare_value_matches_whole_values_but_no_names_or_credentials() {
         "pin": "1234", "in": {"pin": {"old": ["5678"]}, "next": "pin"}}"#;
     for found in [
         "ada@example.com",
+        "Ada@Example.com EVT_1",
         "1.50 true",
         r#""a \"b\" = c""#,
         "pin",
@@ -30,9 +31,18 @@ fn bare_value_matches_whole_values_but_no_names_or_credentials() {
     ] {
         assert!(finds(found, "application/json", body), "{found}");
     }
-    for missed in
-        ["ada", "Ada@example.com", "mail", "to", "x-region", "1234", "5678", "eu us", "eu n>2", "POST"]
-    {
+    for missed in [
+        "ada",
+        "to.mail=Ada@example.com",
+        "mail",
+        "to",
+        "x-region",
+        "1234",
+        "5678",
+        "eu us",
+        "eu n>2",
+        "POST",
+    ] {
         assert!(!finds(missed, "application/json", body), "{missed}");
     }
 }
@@ -47,7 +57,7 @@ fn bare_value_is_found_in_forms_and_at_any_depth() {
 
 #[test]
 fn filters_reject_bare_values() {
-    for typo in ["type push", "type=push cus_123", "\"a b\""] {
+    for typo in ["type push", "wamid.NQ==", "type=push cus_123", "\"a b\""] {
         assert!(EventSearch::parse(typo).is_ok() && Filter::read(typo).is_err(), "{typo}");
     }
 }

@@ -1,13 +1,15 @@
 //! `hooksctl events erase`: erases the content of events.
 
+use super::plan::{COLUMNS, cells, events, rejected_requests, summarize_scan, whole_plan};
 use crate::args::event_name::EventName;
+use crate::args::search::read_containing;
 use crate::args::timestamp::parse_timestamp;
 use crate::args::{Global, Where};
 use crate::client::Inspector;
 use crate::error::CommandError;
 use crate::output::confirm::confirm;
-use crate::output::fields::{List, json_line, time};
-use crate::output::{Column, Screen, counted, done, note, printable};
+use crate::output::fields::{List, json_line};
+use crate::output::{counted, done, note};
 use anyhow::{Context, Result};
 use hooks_api::Timestamp;
 use hooks_api::erasure::{
@@ -18,15 +20,10 @@ use hooks_api::erasure::{
 const SHOWN_EVENTS: usize = 15;
 /// How many unreadable events the plan names.
 const SHOWN_UNREADABLE: usize = 5;
-/// Bounds the memory of a plan to about 100 MB.
-const MAX_PLANNED: usize = 1_000_000;
-
 /// An erasure rewrites the search index in blocks of this many events.
 const BLOCK_EVENTS: i64 = 1024;
 /// The most blocks of one request. Each can have several megabytes, and the request must end within 30 seconds.
 const MAX_BLOCKS: usize = 50;
-
-const COLUMNS: [Column; 3] = [Column::left("Event"), Column::left("Type"), Column::left("Received")];
 
 /// Erase the content of events, for good
 ///
@@ -113,56 +110,20 @@ fn query(args: &Args) -> Result<ErasureQuery> {
             events.push(event);
         }
     }
-    let containing = match args.containing.as_deref() {
-        Some("-") => Some(std::io::stdin().lines().next().transpose()?.unwrap_or_default()),
-        text => text.map(str::to_owned),
-    };
+    let containing = read_containing(args.containing.as_deref())?;
     let q = args.matching.filter.as_ref().map(ToString::to_string);
     let (sources, from, until) = (args.source.clone(), args.from, args.until);
     Ok(ErasureQuery { events, q, containing, sources, from, until, cursor: None })
-}
-
-/// Requests one part after the other, and joins them.
-async fn whole_plan(global: &Global, inspector: &Inspector, mut query: ErasureQuery) -> Result<ErasurePlan> {
-    let (screen, mut plan) = (Screen::with_status(global.json), ErasurePlan::default());
-    loop {
-        let part = inspector.plan_erasure(&query).await.inspect_err(|_| screen.clear())?;
-        plan.events.extend(part.events);
-        plan.unreadable.extend(part.unreadable);
-        plan.rejected_requests.extend(part.rejected_requests);
-        plan.scanned += part.scanned;
-        query.cursor = part.next;
-        if query.cursor.is_none() {
-            screen.clear();
-            return Ok(plan);
-        }
-        if plan.events.len() + plan.unreadable.len() > MAX_PLANNED {
-            screen.clear();
-            let message = "too many events for one plan: select fewer with --source, --from or --until";
-            return Err(CommandError::usage(message).into());
-        }
-        let scanned = if plan.scanned > 0 { format!(" among {}", plan.scanned) } else { String::new() };
-        screen.status(format!("searching: found {}{scanned}", events(plan.events.len())));
-    }
 }
 
 fn summarize(query: &ErasureQuery, plan: &ErasurePlan) {
     for named in query.events.iter().filter(|named| !plan.events.iter().any(|event| event.key() == **named)) {
         note(&format!("{named} is not stored, or is erased already."));
     }
-    let found = events(plan.events.len());
-    if query.containing.is_none() {
-        return note(&format!("Found {found}."));
+    match query.containing {
+        Some(_) => summarize_scan(plan, SHOWN_UNREADABLE, "they stay"),
+        None => note(&format!("Found {}.", events(plan.events.len()))),
     }
-    let unreadable = counted(plan.unreadable.len() as i64, "body", "bodies");
-    note(&format!("Found the text in {found} of {}. {unreadable} could not be read.", plan.scanned));
-    if !plan.unreadable.is_empty() {
-        let names: Vec<_> = plan.unreadable.iter().take(SHOWN_UNREADABLE).map(ToString::to_string).collect();
-        let more = if plan.unreadable.len() > names.len() { " and others" } else { "" };
-        note(&format!("Check these yourself, because they stay: {}{more}", printable(&names.join(", "))));
-    }
-    let rejected = rejected_requests(plan.rejected_requests.len() as i64);
-    note(&format!("Found {rejected} with the text, or with a body that could not be read."));
 }
 
 async fn erase(inspector: &Inspector, plan: &ErasurePlan) -> Result<ErasureResult> {
@@ -192,17 +153,4 @@ fn erasures(plan: &ErasurePlan) -> Vec<NewErasure> {
     erasures
         .extend(rejected.map(|ids| NewErasure { rejected_requests: ids.to_vec(), ..NewErasure::default() }));
     erasures
-}
-
-fn rejected_requests(count: i64) -> String {
-    counted(count, "rejected request", "rejected requests")
-}
-
-fn events(count: usize) -> String {
-    counted(count as i64, "event", "events")
-}
-
-fn cells(event: &PlannedEvent) -> Vec<String> {
-    let event_type = event.event_type.as_deref().unwrap_or("(no type)");
-    vec![printable(&event.key().to_string()), printable(event_type), time(event.received_at)]
 }

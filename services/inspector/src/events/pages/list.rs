@@ -18,6 +18,7 @@ use crate::ui::list_controls::{choose, periods, select_all, select_all_label, st
 use crate::ui::words::{prose, size, when};
 use hooks_api::events::PushState;
 use hooks_core::db::Connection;
+use hooks_filter::EventSearch;
 use maud::{Markup, html};
 use time::{Duration, OffsetDateTime};
 
@@ -77,6 +78,7 @@ pub async fn list(context: RequestContext) -> Result<Response, Error> {
                     (paging_links(&context, next.as_deref()))
                 }
             }
+            (search_advice(&context, found))
         }
     };
     let actions = html! { @if found.is_some() {
@@ -114,6 +116,18 @@ fn named_event(text: &str, heads: &[Head]) -> Option<String> {
     Some(event_path(&head.source, sequence, ""))
 }
 
+/// Says why a search may have found less than the user expects.
+fn search_advice(context: &RequestContext, found: &FoundEvents) -> Markup {
+    let search = context.query.get("q").and_then(|text| EventSearch::parse(text).ok()).unwrap_or_default();
+    html! {
+        @if let Some(hint) = search.hint().filter(|_| found.rows.is_empty()) { p.note { (prose(hint)) } }
+        @else if !search.values().is_empty() { p.hint {
+            "Search and export find whole values only. For all of a person's data, an administrator runs "
+            code { "hooksctl events export --containing TEXT" } "."
+        } }
+    }
+}
+
 /// Says how far a search went that stopped before the page was full.
 fn searched_back_to(page: &FoundEvents) -> Markup {
     html! { @if let Some(end) = page.next.as_ref().filter(|_| page.rows.len() < ROWS) {
@@ -140,7 +154,7 @@ fn empty_message(context: &RequestContext, sources: &[&str], next: Option<&str>)
         @else if EVENT_FILTERS.iter().any(|name| context.query.has(name)) {
             "No events match. " a href="/events" { "Clear filters" }
             @if context.query.has("q") {
-                br; "A value must be complete, and case matters. To compare a field, use "
+                br; "A value must be complete. To compare a field, use "
                 code { "body.FIELD=VALUE" } " or " code { "headers.NAME=VALUE" } "."
             }
         }

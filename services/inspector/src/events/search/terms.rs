@@ -2,7 +2,7 @@
 
 use super::postings::{FIRST_HASH, Term};
 use super::{MAX_DEPTH, MAX_INDEXED_BODY, with_masked};
-use hooks_filter::{Event, split_types};
+use hooks_filter::{Event, fold_case, split_types};
 use hooks_verify::Locations;
 use siphasher::sip::SipHasher13;
 use std::borrow::Cow;
@@ -33,9 +33,9 @@ fn canonical(value: &str) -> Cow<'_, str> {
     }
 }
 
-/// A value in any place. Bare values are compared as text, so numbers keep their spelling.
+/// A value in any place and case. Bare values are compared as text, so numbers keep their spelling.
 pub fn bare_term(value: &str) -> Term {
-    term(b'v', value, None)
+    term(b'v', &fold_case(value), None)
 }
 
 /// An event id, a delivery id or an event type.

@@ -2,30 +2,34 @@
 
 mod target;
 
+use super::plan;
 use crate::args::Global;
-use crate::args::search::SearchArgs;
+use crate::args::search::{SearchArgs, Selection};
 use crate::args::timestamp::parse_timestamp;
 use crate::client::Endpoint;
+use crate::error::CommandError;
 use crate::interrupt::unless_interrupted;
 use crate::output::{Screen, counted, done, note, size, stdout_is_terminal};
 use anyhow::Result;
 use hooks_api::Timestamp;
+use hooks_api::erasure::ErasurePlan;
 use hooks_api::subscribe::{EventQuery, Order};
 use std::path::PathBuf;
+use std::time::Duration;
 use target::Target;
 
 /// Write events to a file as JSON lines, oldest first
 ///
 /// Each line has the headers and the exact body of one event. Credentials are masked in headers and the query, but not in
-/// bodies. Stale events are included, erased ones are not.
+/// bodies. Stale events are included, erased ones are not. Several sources follow one another.
 ///
 ///   hooksctl events export demo --from 30d --output demo.jsonl
+///
+///   hooksctl events export --containing ada@example.com --output ada.jsonl
 ///
 /// Talks to: the subscribe service.
 #[derive(Debug, clap::Args)]
 pub struct ExportArgs {
-    /// Source of the events
-    source: String,
     #[command(flatten)]
     search: SearchArgs,
     /// Received since then: RFC 3339, or 2h
@@ -40,43 +44,40 @@ pub struct ExportArgs {
     /// Continue after the last event in the file
     ///
     /// Use the same search as before. A half-written last line is replaced. If the file is complete, this adds the events
-    /// that have arrived since.
-    #[arg(long = "continue", requires = "output")]
+    /// that have arrived since. It needs a source.
+    #[arg(long = "continue", requires = "output", conflicts_with = "containing")]
     continues: bool,
 }
 
 pub async fn run(global: &Global, args: ExportArgs) -> Result<()> {
-    let (q, endpoint) = (args.search.text()?, global.subscribe()?);
-    let target = match &args.output {
-        Some(path) if args.continues => Target::continued(path, &args.source)?,
-        Some(path) => Target::new_file(path)?,
-        None => Target::stdout(),
-    };
-    let after = target.last_sequence();
-    // `--from 2h` means a later time in every run, which would leave a gap after the file's last event.
-    let from = args.from.filter(|_| after.is_none());
-    let query = EventQuery { after, from, until: args.until, q, ..EventQuery::default() };
-    let shares_terminal = args.output.is_none() && stdout_is_terminal();
-    let screen = if shares_terminal { Screen::plain(false) } else { Screen::with_status(false) };
-    let mut export = Export { endpoint, source: &args.source, target, screen, events: 0, bytes: 0 };
-    let result = match args.output {
-        Some(_) => unless_interrupted(export.write(query)).await,
-        None => export.write(query).await,
-    };
-    export.screen.clear();
-    match (&result, &args.output) {
-        (Ok(()), _) => done(&format!("Exported {}", export.amount())),
-        (Err(_), Some(_)) if export.events > 0 => {
-            note("The export is incomplete. Run the command again with --continue.");
+    let (selection, endpoint) = (args.search.read()?, global.subscribe()?);
+    let target = match (&args.output, &selection.source) {
+        (Some(path), Some(source)) if args.continues => Target::continued(path, source)?,
+        // The last line does not say what the sources before it have received since.
+        _ if args.continues => {
+            return Err(
+                CommandError::usage("--continue needs a source; export all sources to a new file").into()
+            );
         }
-        (Err(_), _) => export.target.abandon(),
+        (Some(path), _) => Target::new_file(path)?,
+        (None, _) => Target::stdout(),
+    };
+    let mut export = Export { endpoint, target, screen: Screen::plain(false), events: 0, bytes: 0 };
+    let writing = export.write(global, &args, &selection);
+    let result = if args.output.is_some() { unless_interrupted(writing).await } else { writing.await };
+    export.screen.clear();
+    let can_continue = args.output.is_some() && selection.source.is_some() && selection.containing.is_none();
+    match &result {
+        Ok(()) => export.summarize(&selection),
+        Err(_) if export.events == 0 => export.target.abandon(),
+        Err(_) if can_continue => note("The export is incomplete. Run the command again with --continue."),
+        Err(_) => note(&format!("The export has {}, and is not marked as complete.", export.amount())),
     }
-    result
+    result.map_err(|error| selection.explain(error))
 }
 
-struct Export<'a> {
+struct Export {
     endpoint: Endpoint,
-    source: &'a str,
     target: Target,
     screen: Screen,
     /// What this run has written.
@@ -84,27 +85,101 @@ struct Export<'a> {
     bytes: u64,
 }
 
-impl Export<'_> {
+impl Export {
+    async fn write(&mut self, global: &Global, args: &ExportArgs, selection: &Selection) -> Result<()> {
+        // The scan has a status line of its own.
+        let scanned = plan::scan(global, selection, args.from, args.until).await?;
+        if args.output.is_some() || !stdout_is_terminal() {
+            self.screen = Screen::with_status(false);
+        }
+        if let Some(plan) = scanned {
+            return self.write_scanned(&plan).await;
+        }
+        let after = self.target.last_sequence();
+        // `--from 2h` means a later time in every run, which would leave a gap after the file's last event.
+        let from = args.from.filter(|_| after.is_none());
+        let query =
+            EventQuery { after, from, until: args.until, q: selection.text.clone(), ..EventQuery::default() };
+        let sources = match &selection.source {
+            Some(source) => vec![source.clone()],
+            None => self.endpoint.searched_sources().await?,
+        };
+        if selection.source.is_none() {
+            let count = counted(sources.len() as i64, "source", "sources");
+            self.screen.note(&format!("Exporting from the {count} that the token may read."));
+        }
+        for source in sources {
+            self.write_source(&source, query.clone()).await?;
+        }
+        self.target.finish()
+    }
+
     /// Ends with the event that is the newest now, so that a busy source cannot keep the export running.
-    async fn write(&mut self, query: EventQuery) -> Result<()> {
+    async fn write_source(&mut self, source: &str, query: EventQuery) -> Result<()> {
         let end = |order| EventQuery { q: None, order: Some(order), ..query.clone() };
-        let first = self.endpoint.first(self.source, end(Order::OldestFirst)).await?;
-        let last = self.endpoint.first(self.source, end(Order::NewestFirst)).await?;
-        let Some((first, last)) = first.zip(last) else { return self.target.finish() };
+        let first = self.endpoint.first(source, end(Order::OldestFirst)).await?;
+        let last = self.endpoint.first(source, end(Order::NewestFirst)).await?;
+        let Some((first, last)) = first.zip(last) else { return Ok(()) };
         let mut next = Some(EventQuery { after: Some(first - 1), before: last.checked_add(1), ..query });
         while let Some(query) = next {
             let checked = query.after.unwrap_or(0) - (first - 1);
             let percent = checked as f64 * 100.0 / (last - first + 1) as f64;
-            self.screen.status(format!("{percent:.0}%  {}", self.amount()));
-            let page = self.endpoint.export_page(self.source, &query).await?;
+            self.screen.status(format!("{source} {percent:.0}%  {}", self.amount()));
+            let page = self.endpoint.export_page(source, &query).await?;
             if let Some(lines) = &page.open_lines {
-                self.target.append(lines)?;
-                self.events += lines.iter().filter(|byte| **byte == b'\n').count() as i64 + 1;
-                self.bytes += lines.len() as u64;
+                self.append(lines)?;
             }
             next = page.next;
         }
-        self.target.finish()
+        Ok(())
+    }
+
+    /// Writes the events that the inspector has found. The export is complete only if it could read every body.
+    async fn write_scanned(&mut self, plan: &ErasurePlan) -> Result<()> {
+        for event in &plan.events {
+            // With the time, another relay's event of the same name does not match.
+            let query = EventQuery {
+                after: Some(event.sequence - 1),
+                before: event.sequence.checked_add(1),
+                from: Some(event.received_at),
+                until: Some(Timestamp(event.received_at.0 + Duration::from_micros(1))),
+                ..EventQuery::default()
+            };
+            let Some(line) = self.endpoint.export_page(&event.source, &query).await?.open_lines else {
+                let advice = "check that --server and --inspector name the same relay, and export again";
+                return Err(CommandError::failed(format!(
+                    "{} is missing or was just erased; {advice}",
+                    event.key()
+                ))
+                .into());
+            };
+            self.append(&line)?;
+            self.screen.status(self.amount());
+        }
+        if plan.unreadable.is_empty() {
+            return self.target.finish();
+        }
+        // Ends the last line, but not the export.
+        self.target.append(b"")?;
+        let problem = "the bodies that could not be read may contain the text; check them with `hooksctl events show EVENT --body`";
+        Err(CommandError::failed(problem).into())
+    }
+
+    fn append(&mut self, open_lines: &[u8]) -> Result<()> {
+        self.target.append(open_lines)?;
+        self.events += open_lines.iter().filter(|byte| **byte == b'\n').count() as i64 + 1;
+        self.bytes += open_lines.len() as u64;
+        Ok(())
+    }
+
+    fn summarize(&self, selection: &Selection) {
+        done(&format!("Exported {}", self.amount()));
+        if self.events == 0 {
+            selection.print_hint();
+        }
+        if !selection.search.values().is_empty() {
+            note("A search finds whole values only. For all of a person's data, use --containing.");
+        }
     }
 
     fn amount(&self) -> String {

@@ -86,7 +86,12 @@ impl Tool for ListEvents {
             events.extend(page.iter().map(|event| Summary::listed(&self.source, event)));
             query.before = pages.next_query().and_then(|next: EventQuery| next.before);
             if query.before.is_none() || events.len() >= usize::from(limit) || Instant::now() >= deadline {
-                return Ok(json!({"events": events, "next_before": query.before}));
+                let mut result = json!({"events": events, "next_before": query.before});
+                let search = EventSearch::parse(query.q.as_deref().unwrap_or_default())?;
+                if let Some(hint) = search.hint().filter(|_| events.is_empty()) {
+                    result["hint"] = json!(hint);
+                }
+                return Ok(result);
             }
         }
     }

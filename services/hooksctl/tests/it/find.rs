@@ -1,0 +1,122 @@
+//! Finding a person's data with `events list` and `events export`.
+
+use crate::context::{ADMIN, TestContext, yaml};
+use crate::support::{Relay, TIMEOUT, TOKEN, assert_says};
+use hooks_testkit::http::{exchange, request};
+use hooks_testkit::process::{Output, Signal};
+use hooks_testkit::until;
+use serde_json::Value;
+
+const KEY: &str = "key-of-the-removed-source";
+
+/// Three events of `demo`, and between them one of `old`, which is then removed from `hooks.yaml`.
+async fn start() -> TestContext {
+    let old =
+        format!("sources:\n  old: {{verifier: {{type: token, from: 'header:X-Door'}}, secret: {KEY}}}\n");
+    let context = TestContext::configured(&yaml("").replace("sources:\n", &old), &[]).await;
+    let relay = &context.relay;
+    relay.store("one", br#"{"to": "ada@example.com"}"#).await;
+    let post = request("POST", "/ingest/old", &[("X-Door", KEY)], br#"{"to": "Ada@Example.com"}"#);
+    assert_eq!(exchange(relay.ingest.address().await, &post).await.status, 202);
+    relay.store("two", br#"{"to": "bob@example.com", "id": "wamid.HBgLMTU1NTAxMjM0NQ=="}"#).await;
+    relay.store("three", br#"{"to": "Ada <ADA\u0040example.com>"}"#).await;
+    relay.config.rewrite(&yaml(""));
+    for service in [&relay.ingest, &relay.subscribe, &context.inspector] {
+        service.signal(Signal::Hup);
+    }
+    let get = request("GET", "/subscribe/old/events", &[], b"");
+    until(TIMEOUT, "the reload", async || {
+        exchange(relay.subscribe.address().await, &get).await.status == 404
+    })
+    .await;
+    context
+}
+
+async fn events(context: &TestContext, token: &str, command: &str) -> Output {
+    let args: Vec<_> = ["events", "--json", "--token", token].into_iter().chain(command.split(' ')).collect();
+    context.run_with(&args, &[("HOOKS_SERVER", &context.relay.subscribe_url)]).await
+}
+
+/// The names of the printed events. A full stop marks the end of a complete export.
+fn names(output: &Output) -> String {
+    let name = |line: &str| {
+        let event: Value = serde_json::from_str(line).expect(line);
+        let end = if event["last"] == true { "." } else { "" };
+        format!("{}/{}{end}", event["source"].as_str().expect(line), event["sequence"])
+    };
+    output.stdout.lines().map(name).collect::<Vec<_>>().join(" ")
+}
+
+#[tokio::test]
+async fn list_and_export_search_all_sources_including_removed_ones() {
+    const OF_BOTH: &str = "hk_listener_of_both_sources_00000000000000000";
+    let context = start().await;
+    context.relay.make_token(OF_BOTH, "listener", &["demo", "old"]).await;
+    for (command, code, expected, says) in [
+        ("list -n 3", 0, "demo/3 demo/2 old/1", "There are more"),
+        ("list --asc -n 2", 0, "demo/1 old/1", "There are more"),
+        ("list old", 0, "old/1", ""),
+        ("list ADA@example.com", 0, "old/1 demo/1", ""),
+        ("list to=ada@example.com", 0, "demo/1", ""),
+        ("list wamid.HBgLMTU1NTAxMjM0NQ==", 0, "demo/2", ""),
+        ("list demo type:a.x", 0, "", "write `type=a.x`"),
+        ("list --where KEY-of-the-removed-source", 0, "", ""),
+        ("list old headers.x-door^=key", 0, "", ""),
+        ("list --after 1", 2, "", "need a source"),
+        ("export", 0, "demo/1 demo/2 demo/3 old/1.", "the 2 sources"),
+        ("export old", 0, "old/1.", ""),
+        ("export ada@example.com", 0, "demo/1 old/1.", "use --containing"),
+        ("export to=", 0, "", "expected a value"),
+        ("export cus_123", 3, "", "--where cus_123"),
+        ("export --continue -o all.jsonl", 2, "", "needs a source"),
+    ] {
+        // An administrator's list comes from the inspector, and a listener's from subscribe.
+        for token in [ADMIN, OF_BOTH] {
+            let output = events(&context, token, command).await;
+            assert_says(&output, code, &[says]);
+            assert_eq!(names(&output), expected, "{command}");
+            assert!(!output.stdout.contains(KEY), "{command}");
+        }
+    }
+    assert_eq!(names(&events(&context, TOKEN, "export ada@example.com").await), "demo/1.");
+    assert_says(&events(&context, TOKEN, "export old").await, 3, &[]);
+    let add = ["push", "add", "demo", "http://127.0.0.1:9/", "--where", "wamid.NQ=="];
+    assert_says(&context.run(&add).await, 2, &["expected a value"]);
+}
+
+#[tokio::test]
+async fn containing_finds_what_erase_finds_and_only_for_administrators() {
+    let context = start().await;
+    for (command, expected) in [
+        ("erase --dry-run", "demo/1 demo/3 old/1"),
+        ("export", "demo/1 demo/3 old/1."),
+        ("export old", "old/1."),
+        ("export --until 1h", ""),
+        ("list", "demo/3 old/1 demo/1"),
+    ] {
+        let command = format!("{command} --containing ada@example.com");
+        let output = events(&context, ADMIN, &command).await.expect_success();
+        assert_eq!(names(&output), expected, "{command}");
+        assert!(!output.stdout.contains(KEY), "{command}");
+        let rejected = events(&context, TOKEN, &command).await;
+        assert_eq!((rejected.code(), rejected.stdout.as_str()), (4, ""), "{command}");
+    }
+    assert_says(&events(&context, ADMIN, "list a=1 --containing ada").await, 2, &["only one of"]);
+}
+
+#[tokio::test]
+async fn export_that_may_lack_an_event_is_not_marked_as_complete() {
+    let context = start().await;
+    let other = Relay::start().await;
+    other.make_token(ADMIN, "pat", &["admin"]).await;
+    other.store("one", b"of somebody else").await;
+    let mixed =
+        events(&context, ADMIN, &format!("export --containing ada@ --server {}", other.subscribe_url)).await;
+    assert_says(&mixed, 1, &["demo/1 is missing"]);
+    assert_eq!(mixed.stdout, "");
+
+    context.relay.store("binary", b"\x89PNG\xff").await;
+    let output = events(&context, ADMIN, "export --containing ada@").await;
+    assert_says(&output, 1, &["left out: demo/4", "not marked as complete"]);
+    assert_eq!(names(&output), "demo/1 demo/3 old/1");
+}
