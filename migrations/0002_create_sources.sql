@@ -110,7 +110,17 @@ create table hooks_relay.source_rejections (
     first_at timestamptz not null,
     last_at timestamptz not null,
     last_status int not null,
-    last_reason text not null
+    last_reason text not null,
+    -- All rejected requests. It only increases.
+    total bigint not null
+);
+
+-- The total before each minute in which a source rejected requests, for a day. So any period takes one look-up.
+create table hooks_relay.rejection_minutes (
+    source text not null references hooks_relay.source_rejections (source) on delete cascade,
+    minute timestamptz not null,
+    total_before bigint not null,
+    primary key (source, minute)
 );
 
 -- Requests for sources that do not exist: the 20 newest and the 20 most frequent names, for a day.

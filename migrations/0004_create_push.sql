@@ -80,6 +80,8 @@ create table hooks_relay.subscription_cursors (
     filter_id uuid,
     -- When the filter had last been applied to all events of the source. The cursor follows about a second later.
     caught_up_at timestamptz,
+    -- How many events in a row this filter has excluded, up to the cursor.
+    unmatched bigint not null default 0,
 
     -- The health of the receiver.
     last_attempt_succeeded bool not null default false,
@@ -152,6 +154,9 @@ create table hooks_relay.deliveries (
     unsent int not null default 0 check (unsent >= 0),
     -- Why, if that happened after the last request.
     unsent_reason text check (length(unsent_reason) <= 500),
+    -- How often that happened in all cycles, and the newest 20 times (`with_unsent_try`).
+    unsent_total int not null default 0,
+    unsent_history jsonb,
     -- When a script last cancelled the delivery. That is the reason for its state while this equals `completed_at`, so a
     -- replay need not reset it.
     script_cancelled_at timestamptz,

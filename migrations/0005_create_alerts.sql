@@ -2,7 +2,7 @@
 
 insert into hooks_relay.schema_versions (version, oldest_build) values (5, 5);
 
--- Limits system events to one per minute for each subject and kind.
+-- Limits system events to one per `notice_interval()` for each subject and kind.
 create table hooks_relay.system_notices (
     -- The id of a subscription, or the name of a source.
     subject text not null,

@@ -26,7 +26,8 @@ begin
 end
 $$;
 grant select, insert, update, delete on hooks_relay.outboxes, hooks_relay.unknown_sources to PREFIX_ingest;
-grant select, insert, delete on hooks_relay.handshakes, hooks_relay.rejected_requests to PREFIX_ingest;
+grant select, insert, delete on hooks_relay.handshakes, hooks_relay.rejected_requests, hooks_relay.rejection_minutes
+    to PREFIX_ingest;
 grant select, insert, update on hooks_relay.source_secrets, hooks_relay.captured_secrets, hooks_relay.source_rejections
     to PREFIX_ingest;
 grant select on hooks_relay.renewing_subscriptions to PREFIX_ingest, PREFIX_inspector;
@@ -48,6 +49,8 @@ grant select on hooks_relay.events, hooks_relay.duplicates, hooks_relay.listener
     hooks_relay.replay_requests
     to PREFIX_inspector;
 grant select, delete on hooks_relay.rejected_requests to PREFIX_inspector;
+grant select on hooks_relay.source_rejections, hooks_relay.rejection_minutes, hooks_relay.rejecting_sources
+    to PREFIX_inspector;
 grant select (source, captured_at, renewable_until) on hooks_relay.captured_secrets to PREFIX_inspector;
 grant select on hooks_relay.outboxes, hooks_relay.store_problems to PREFIX_inspector;
 grant select (source, ran_at, problem) on hooks_relay.recoveries to PREFIX_inspector;
@@ -77,7 +80,7 @@ grant select on hooks_relay.claim_protocol, hooks_relay.push_subscriptions, hook
 grant select on hooks_relay.next_due_deliveries, hooks_relay.incidents to PREFIX_push_worker, PREFIX_inspector;
 -- Not `state`, `source` or `filter_id`: only operators resume a subscription or change its source or filter.
 grant select, update (cursor, last_claimed_at, last_new_at, rate_left, rate_at, caught_up_at, last_attempt_succeeded,
-        window_full_at, outage_ended_at,
+        window_full_at, outage_ended_at, unmatched,
         consecutive_failures, failing_since, last_failure_at, last_status, last_error, recovered_at, window_size,
         window_reason, window_version, baseline_seconds, baseline_failures, baseline_until, backoff_until, backoff_seconds,
         probe_at, probe_failed)

@@ -124,7 +124,11 @@ end
 $$;
 revoke execute on function hooks_relay.store_system_event from public;
 
--- Like store_system_event, but at most once a minute for each subject and kind. Occurrences in between are counted and
+-- The shortest time between two events of one subject and kind. Deliveries can keep failing for days.
+create or replace function hooks_relay.notice_interval(kind text) returns interval language sql immutable
+    return case kind when 'delivery.failed' then interval '1 hour' else interval '1 minute' end;
+
+-- Like store_system_event, but at most once per `notice_interval`. Occurrences in between are counted and
 -- reported with the next event. With 0 `occurrences`, it only reports those.
 create or replace function hooks_relay.append_system_event(
     subject text, kind text, event_id text, details jsonb, occurrences int default 1, public_url text default null)
@@ -139,7 +143,7 @@ begin
     where n.subject = append_system_event.subject and n.kind = append_system_event.kind for update;
     notice.suppressed := notice.suppressed + occurrences;
     notice.details := coalesce(append_system_event.details, notice.details);
-    if notice.suppressed > 0 and notice.announced_at <= clock_timestamp() - interval '1 minute' then
+    if notice.suppressed > 0 and notice.announced_at <= clock_timestamp() - hooks_relay.notice_interval(notice.kind) then
         number := hooks_relay.store_system_event(subject, notice.kind, event_id, notice.details, notice.suppressed,
             public_url);
     end if;

@@ -89,7 +89,7 @@ begin
     update hooks_relay.deliveries d
     set erased = true, state = case when d.state = 'delivered' then d.state else 'cancelled' end,
         completed_at = coalesce(d.completed_at, clock_timestamp()), failure = null, unsent_reason = null,
-        claim_token = null, claim_expires_at = null, lost_claims = 0
+        unsent_history = null, claim_token = null, claim_expires_at = null, lost_claims = 0
     where d.id = any(delivery_ids);
     update hooks_relay.attempts a set response = null, error = null
     where a.delivery_id = any(delivery_ids) and (a.response is not null or a.error is not null);

@@ -106,7 +106,7 @@ create or replace function hooks_relay.change_filter()
     returns trigger language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
 begin
     update hooks_relay.subscription_cursors
-    set filter_id = case when new.filter is not null then gen_random_uuid() end, caught_up_at = null
+    set filter_id = case when new.filter is not null then gen_random_uuid() end, caught_up_at = null, unmatched = 0
     where subscription_id = new.id;
     return null;
 end
@@ -132,6 +132,12 @@ create or replace trigger guard_encrypted_settings before update of url, deleted
 for each row when (old.encrypted_settings is not null) execute function hooks_relay.guard_encrypted_settings();
 
 -- Failed and deleted deliveries ---------------------------------------------------------------------------------------
+
+-- Adds a try that sent no request to a delivery's `unsent_history`, and keeps the newest 20.
+create or replace function hooks_relay.with_unsent_try(history jsonb, number int, at timestamptz, reason text)
+    returns jsonb language sql stable
+    return (coalesce(history, '[]') - (-20))
+        || jsonb_build_object('number', number, 'at', at, 'reason', coalesce(reason, 'unknown reason'));
 
 -- Disables a subscription and stores the reason. The caller has locked the cursor row.
 create or replace function hooks_relay.disable_subscription(id text, reason text) returns void

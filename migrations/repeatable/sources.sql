@@ -165,3 +165,25 @@ begin
 end
 $$;
 revoke execute on function hooks_relay.erase_source_secrets from public;
+
+-- Rejected requests ---------------------------------------------------------------------------------------------------
+
+-- How many requests each source has rejected since the start of a minute within the last day. Leaves out those with none.
+create or replace function hooks_relay.rejections_since(since timestamptz)
+    returns table (source text, requests bigint, last_reason text) language sql stable as $$
+    select r.source, r.total - m.total_before, r.last_reason
+    from hooks_relay.source_rejections r
+    cross join lateral (
+        select total_before from hooks_relay.rejection_minutes
+        where source = r.source and minute >= date_trunc('minute', since) order by minute limit 1) m
+    where r.last_at >= date_trunc('minute', since)
+$$;
+
+-- The sources that have only rejected requests since their last event. Anybody can send one, so a source that has
+-- worked before needs three. A missing secret has a status of its own, which ends when the secret is set.
+create or replace view hooks_relay.rejecting_sources as
+select r.source, r.last_reason
+from hooks_relay.source_rejections r
+join hooks_relay.source_heads h on h.source = r.source
+where h.last_received_at < r.first_at and r.last_at > now() - interval '1 day'
+    and (r.requests >= 3 or h.last_received_at = 'epoch') and r.last_reason <> 'needs_secret';

@@ -1,6 +1,7 @@
 //! The status of the whole relay in numbers.
 
 use crate::Timestamp;
+use crate::sources::Rejections;
 use crate::text::text_enum;
 use postgres_from_row::FromRow;
 use serde::{Deserialize, Serialize};
@@ -126,6 +127,8 @@ pub struct Overview {
     pub lag_seconds: Option<f64>,
     /// Number of failed deliveries; 10001 means more than 10,000. Only for administrators.
     pub failed: Option<i64>,
+    /// The sources with rejected requests in the period, but at most in the last day. Only for administrators.
+    pub rejected: Option<Vec<Rejections>>,
     /// The running and recently running processes. Only for administrators.
     pub processes: Vec<Process>,
     /// Whether running processes use different configurations.
@@ -139,7 +142,7 @@ pub struct Overview {
     pub pending_series: Vec<Point>,
     /// The age of the oldest pending event over time, in seconds.
     pub lag_series: Vec<Point>,
-    /// Recorded rejected requests per minute. Only for administrators.
+    /// Rejected requests per minute. Only for administrators.
     pub rejected_series: Vec<Point>,
     /// Running push-workers. Only for administrators.
     pub workers_series: Vec<Point>,

@@ -57,6 +57,8 @@ pub struct Source {
     pub overrides_managed: bool,
     /// Whether events are stored but not delivered.
     pub paused: bool,
+    /// Set while it has only rejected requests since its last event: the last verdict, such as `bad_signature`.
+    pub rejecting: Option<String>,
     /// The preset that verifies requests, or `custom`.
     pub verifier: Option<String>,
     /// How requests are verified, one line per check.
@@ -135,6 +137,26 @@ impl Listener {
     /// How many events it receives up to and including this one. `behind` leaves out gaps in the numbers.
     pub fn events_until(&self, sequence: i64) -> i64 {
         (sequence - self.cursor).min(self.behind)
+    }
+}
+
+/// The requests that a source has rejected in a period.
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema, FromRow)]
+pub struct Rejections {
+    pub source: String,
+    pub requests: i64,
+    /// How many of them are stored.
+    pub kept: i64,
+    /// The id of the newest stored one.
+    pub newest_id: Option<i64>,
+    /// Why the newest one was rejected.
+    pub reason: Option<String>,
+}
+
+impl Rejections {
+    /// What must follow the number of requests: ` (10 kept)`, or nothing if all are stored.
+    pub fn qualifier(&self) -> String {
+        if self.kept < self.requests { format!(" ({} kept)", self.kept) } else { String::new() }
     }
 }
 

@@ -24,6 +24,7 @@ mod managed_delivery;
 mod managed_sources;
 mod matching;
 mod migrations;
+mod numbers;
 mod outage;
 mod privacy;
 mod privileges;

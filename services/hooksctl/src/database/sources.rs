@@ -26,6 +26,9 @@ pub struct SourceSummary {
     pub status_reason: Option<String>,
     /// Whether hooks.yaml defines the name of a managed source.
     pub overrides_managed: bool,
+    pub paused: bool,
+    /// The last verdict, while it only rejects requests.
+    pub rejecting: Option<String>,
     pub last_sequence: i64,
     pub last_received_at: Option<Timestamp>,
     pub listeners: i64,
@@ -41,6 +44,8 @@ impl From<&sources::Source> for SourceSummary {
             status: Some(source.status),
             status_reason: source.status_reason.clone(),
             overrides_managed: source.overrides_managed,
+            paused: source.paused,
+            rejecting: source.rejecting.clone(),
             last_sequence: source.last_sequence,
             last_received_at: source.last_received_at,
             listeners: source.listeners,
@@ -109,6 +114,10 @@ fn summary(row: &tokio_postgres::Row, snapshot: &Snapshot, has_file: bool) -> So
         managed_by,
         status,
         status_reason,
+        paused: row.get("paused"),
+        rejecting: row
+            .get::<_, Option<String>>("rejecting")
+            .filter(|_| matches!(status, None | Some(SourceStatus::Active))),
         last_sequence: row.get("last_sequence"),
         last_received_at: row.get::<_, Option<OffsetDateTime>>("last_received_at").map(Timestamp),
         listeners: row.get("listeners"),

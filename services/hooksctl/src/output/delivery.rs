@@ -1,7 +1,8 @@
 //! Puts a delivery into words: its name, its state and the result of an attempt.
 
-use super::{Mark, Paint, is_unicode, printable};
-use hooks_api::push::{Attempt, Delivery, Lag, LastOutcome, SubscriptionTest};
+use super::{Mark, Paint, is_unicode, printable, quoted};
+use hooks_api::push::settings::Settings;
+use hooks_api::push::{Attempt, Delivery, Lag, LastOutcome, MAX_COUNTED, Subscription, SubscriptionTest};
 use hooks_api::{DeliveryState, ErrorKind, SubscriptionState};
 use hooks_core::dev::COMPOSE_HOST;
 use reqwest::StatusCode;
@@ -10,6 +11,27 @@ use std::fmt;
 /// How many events wait: `1204`, or `at most 1204`.
 pub fn pending(lag: &Lag) -> String {
     format!("{}{}", lag.qualifier(), lag.events)
+}
+
+/// How many deliveries have failed: `53`, or `>1000`.
+pub fn failed(subscription: &Subscription) -> String {
+    if subscription.failed > MAX_COUNTED {
+        format!(">{MAX_COUNTED}")
+    } else {
+        subscription.failed.to_string()
+    }
+}
+
+/// The filter as it was written: in the short form or as JSON.
+pub fn filter_text(settings: &Settings) -> Option<String> {
+    let filter = settings.r#where.as_ref()?;
+    Some(filter.as_str().map_or_else(|| filter.to_string(), str::to_owned))
+}
+
+/// The command that applies a subscription's filter to the last events.
+pub fn try_filter(subscription: &Subscription) -> String {
+    let filter = printable(&filter_text(&subscription.settings).unwrap_or_default());
+    format!("hooksctl filter try {} --where {}", printable(&subscription.source), quoted(&filter))
 }
 
 /// Most development servers listen on localhost by default, where a container on Linux cannot reach them.
@@ -39,9 +61,7 @@ pub fn state(paint: Paint, delivery: &Delivery) -> String {
     let mark = match delivery.state {
         DeliveryState::Delivered => Mark::Good,
         DeliveryState::Failed => Mark::Bad,
-        DeliveryState::Pending if delivery.attempts > 0 && !is_held(delivery.subscription_state) => {
-            Mark::Retry
-        }
+        DeliveryState::Pending if delivery.tries > 0 && !is_held(delivery.subscription_state) => Mark::Retry,
         DeliveryState::Pending | DeliveryState::Processing | DeliveryState::Cancelled => return label,
     };
     format!("{} {label}", mark.painted(paint, is_unicode()))

@@ -59,9 +59,10 @@ hooks_core::statements! {
             or name not in (select name from hooks_relay.unknown_sources order by last_at desc limit 20)
                 and name not in (select name from hooks_relay.unknown_sources order by requests desc limit 20)";
     pub INSERT_REJECTED = include_str!("insert_rejected.sql");
-    /// Deletes rejected requests after a day, also those of sources that are no longer configured.
+    /// Deletes rejected requests and their counts after a day, also those of sources that are no longer configured.
     pub PURGE_REJECTED =
-        "delete from hooks_relay.rejected_requests
+        "with counts as (delete from hooks_relay.rejection_minutes where minute < now() - interval '25 hours')
+         delete from hooks_relay.rejected_requests
          where at < clock_timestamp() - interval '1 day'";
     pub INSERT_HANDSHAKE = include_str!("insert_handshake.sql");
     pub REMEMBER_CREDENTIALS = include_str!("remember_credentials.sql");

@@ -6,11 +6,15 @@ use crate::http::{Json, Query, RequestContext};
 use crate::sources;
 use crate::sources::series::{self, Aggregate, TOTAL};
 use crate::sources::store::samples;
+use crate::ui::period;
 use crate::ui::plot::Span;
 use hooks_api::Timestamp;
 use hooks_api::overview::{Overview, OverviewQuery, Period};
 use hooks_core::store_problems::store_problems;
 use time::OffsetDateTime;
+
+/// Ingest deletes rejected requests and their counts after this period.
+pub const REJECTIONS_KEPT: Period = Period::Day;
 
 /// Reads the parts that the caller may see, and the span that their time series cover.
 pub async fn read(context: &RequestContext, period: Period) -> Result<(Overview, Span), Error> {
@@ -36,6 +40,7 @@ pub async fn read(context: &RequestContext, period: Period) -> Result<(Overview,
     let heads = heads.iter().filter(|head| visible.covers(&head.source));
     let hashes: std::collections::BTreeSet<_> =
         processes.iter().filter(|process| process.alive).map(|process| process.config_hash.clone()).collect();
+    let rejected_since = span.to - period::length(period.min(REJECTIONS_KEPT));
     let overview = Overview {
         at: Timestamp(OffsetDateTime::now_utc()),
         sources: heads.clone().count() as i64,
@@ -44,6 +49,10 @@ pub async fn read(context: &RequestContext, period: Period) -> Result<(Overview,
         pending: backlog.map(|backlog| backlog.pending),
         lag_seconds: backlog.and_then(|backlog| backlog.lag_seconds),
         failed: backlog.map(|backlog| backlog.failed),
+        rejected: match context.caller.is_admin() {
+            true => Some(sources::store::rejected::recent(&db, rejected_since).await?),
+            false => None,
+        },
         configurations_differ: hashes.len() > 1,
         processes,
         store_problems: store_problems(&db).await?,

@@ -4,8 +4,8 @@ use super::error::OperatorError;
 use super::explain::cause;
 use super::store::deliveries::{attempts, by_ids};
 use super::store::statements::{SHOW_DELIVERY, SIGNED_AT};
-use crate::ui::phrases::{backing_off, counted, duration};
-use hooks_api::push::{Attempt, Delivery, DeliveryDetail, QueuePosition, RetrySchedule};
+use crate::ui::phrases::{backing_off, capped, counted, duration};
+use hooks_api::push::{Attempt, Delivery, DeliveryDetail, QueuePosition, RetrySchedule, UnsentTry};
 use hooks_api::{
     DeliveryId, DeliveryState, DueReason, FailureReason, SignatureRenewal, SubscriptionState, Timestamp,
     WindowReason,
@@ -14,7 +14,7 @@ use hooks_core::db::{Connection, FromRow};
 use serde_json::Value;
 use time::format_description::well_known::Rfc3339;
 use time::{Duration, OffsetDateTime};
-use tokio_postgres::types::ToSql;
+use tokio_postgres::types::{Json, ToSql};
 
 /// What determines when a delivery is sent.
 #[derive(FromRow)]
@@ -22,6 +22,8 @@ struct Surroundings {
     id: DeliveryId,
     #[from_row(flatten)]
     queue: QueuePosition,
+    unsent_history: Json<Vec<UnsentTry>>,
+    source_paused: bool,
     erased: bool,
     now: OffsetDateTime,
     signing: String,
@@ -79,6 +81,7 @@ pub async fn show_all(
             delivery,
             queue: surroundings.queue,
             attempt_history: history,
+            unsent_history: surroundings.unsent_history.0,
             stale_signature_seconds: stale_signature
                 .filter(|age| *age > USUAL_LIMIT)
                 .map(Duration::as_seconds_f64),
@@ -119,13 +122,13 @@ impl Surroundings {
             DeliveryState::Cancelled => "Cancelled by an operator.".to_owned(),
             DeliveryState::Failed => match delivery.failure {
                 Some(FailureReason::Exhausted) => {
-                    let since = match delivery.cycle_attempts {
-                        latest if latest < delivery.attempts => format!(", {latest} since the last retry"),
+                    let since = match delivery.cycle_attempts + self.queue.unsent {
+                        latest if latest < delivery.tries => format!(", {latest} since the last retry"),
                         _ => String::new(),
                     };
                     format!(
                         "Failed after {}{since}. Retry it to start again.",
-                        counted(delivery.attempts, "attempt")
+                        counted(delivery.tries, "attempt")
                     )
                 }
                 Some(FailureReason::Gone) => "Failed: the receiver responded with 410 Gone.".to_owned(),
@@ -163,7 +166,7 @@ impl Surroundings {
             );
         }
         if self.ordered && self.queue.ahead > 0 {
-            format!("Waiting for {}, to keep the order.", counted(self.queue.ahead, "earlier event"))
+            format!("Waiting for {}, to keep the order.", capped(self.queue.ahead, "earlier event"))
         } else if self.queue.in_flight >= self.window_size {
             format!(
                 "Waiting: {} in progress, as many as the receiver gets at a time.",
@@ -181,6 +184,9 @@ impl Surroundings {
         if delivery.subscription_state != SubscriptionState::Active {
             let cause = cause(self.state_by.as_deref(), self.state_reason.as_deref());
             return Some(format!("The subscription is {}{cause}.", delivery.subscription_state));
+        }
+        if self.source_paused {
+            return Some("The source is paused.".to_owned());
         }
         self.backoff_until
             .filter(|at| *at > self.now)

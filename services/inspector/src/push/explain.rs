@@ -1,7 +1,7 @@
 //! Explains the status of a push subscription.
 
 use super::store::status::Activity;
-use crate::ui::phrases::{self, backing_off, counted, duration, grouped, status_text};
+use crate::ui::phrases::{self, backing_off, capped, counted, duration, status_text};
 use hooks_api::SubscriptionState;
 use hooks_api::push::{DISABLED_BY_WORKER, describe_state_reason};
 use hooks_api::push::{Subscription, window};
@@ -57,14 +57,19 @@ pub fn status_message(
         let cause = cause(subscription.state_by.as_deref(), subscription.state_reason.as_deref());
         return format!("{state}{cause}.{backlog}");
     }
+    if subscription.source_paused {
+        return format!("Its source is paused.{backlog}");
+    }
     if pending == 0 {
         return match subscription.failed {
+            0 if subscription.matches_nothing() => {
+                format!("None of the last {} matched its filter.", counted(subscription.unmatched, "event"))
+            }
             0 if subscription.settings.r#where.is_some() => {
                 "Up to date. Waiting for events that match its filter.".to_owned()
             }
             0 => "Up to date.".to_owned(),
-            1 => "1 delivery failed. All others are up to date.".to_owned(),
-            n => format!("{} deliveries failed. All others are up to date.", grouped(n)),
+            n => format!("{} failed.", capped(n, "delivery")),
         };
     }
     let failing = subscription
@@ -145,6 +150,8 @@ mod tests {
             state_reason: None,
             state_by: None,
             state_at: at,
+            source_paused: false,
+            unmatched: 0,
             cursor: 1,
             behind: 0,
             open: 3,
@@ -174,7 +181,7 @@ mod tests {
             "Up to date."
         );
         let failed = Subscription { open: 0, lag: lag(0), failed: 2, ..subscription.clone() };
-        assert_eq!(message(&failed, &idle), "2 deliveries failed. All others are up to date.");
+        assert_eq!(message(&failed, &idle), "2 deliveries failed.");
         let paused = Subscription {
             state: SubscriptionState::Paused,
             state_by: Some("ada".into()),

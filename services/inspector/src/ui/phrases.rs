@@ -1,6 +1,6 @@
 //! Parts of sentences for users: durations, counts, reasons.
 
-use hooks_api::push::Lag;
+use hooks_api::push::{Lag, MAX_COUNTED};
 use hooks_api::{SignatureRenewal, WindowReason};
 /// Formats a duration.
 pub fn duration(seconds: f64) -> String {
@@ -36,6 +36,11 @@ pub fn counted(n: impl Into<i64>, noun: &str) -> String {
         Some(stem) => format!("{} {stem}ies", grouped(n)),
         None => format!("{} {noun}s", grouped(n)),
     }
+}
+
+/// Like [`counted`], for a count that stops above [`MAX_COUNTED`]: `1,000+ deliveries`.
+pub fn capped(n: i64, noun: &str) -> String {
+    if n > MAX_COUNTED { counted(MAX_COUNTED, noun).replacen(' ', "+ ", 1) } else { counted(n, noun) }
 }
 
 /// `1,204`, or `at most 1,204`.

@@ -31,7 +31,7 @@ const MORE: &[(&str, i64)] = &[
     ("samples::READ", 10_500),
     // 180 steps for each source of a member: here, one.
     ("samples::STEPS", 1_500),
-    // A thousand deliveries and their attempts.
+    // A thousand deliveries.
     ("status::SUCCESS", 6_000),
     // Subscriptions times up to 10,000 counted deliveries. The sample may be taken during a bulk change, before any
     // vacuum.

@@ -36,5 +36,10 @@ insert into handshakes (source, kind, outcome) select 'alpha', 'challenge', 'ans
 insert into rejected_requests (at, source, verdict, status, certain, reasons, method, target, headers, body, body_bytes)
 select now() - n * interval '1 minute', m.source, 'bad_signature', 401, true, '{}', 'POST', '/', '', '', 0
 from fixture.sources m, generate_series(1, 100) n;
+insert into source_rejections (source, requests, total, first_at, last_at, last_status, last_reason)
+select source, 1, 1440, now(), now(), 401, 'bad_signature' from fixture.sources;
+insert into rejection_minutes (source, minute, total_before)
+select source, date_trunc('minute', now()) - n * interval '1 minute', 1440 - n
+from fixture.sources, generate_series(1, 1440) n;
 
-vacuum (analyze) users, tokens, invites, audit, samples, listeners, rejected_requests;
+vacuum (analyze) users, tokens, invites, audit, samples, listeners, rejected_requests, source_rejections, rejection_minutes;

@@ -196,9 +196,11 @@ async fn overview_plots_rejected_requests_and_running_workers() {
     let take = statements().into_iter().find(|sql| sql.name == "samples::TAKE").expect("the statement");
     // In one transaction, so that all rows belong to the same minute.
     let happened = format!(
-        "insert into rejected_requests (source, at, verdict, status, certain, reasons, method, target, headers, body, body_bytes)
-         select 'alpha', date_trunc('minute', now()) - make_interval(secs => n), 'stale', 401, true, '{{}}', 'POST', '/', '', '', 0
-         from unnest(array[1, 59, 61]) n;
+        "insert into source_rejections (source, requests, total, first_at, last_at, last_status, last_reason)
+         values ('alpha', 9, 9, now(), now(), 401, 'stale');
+         insert into rejection_minutes (source, minute, total_before)
+         select 'alpha', date_trunc('minute', now()) - make_interval(mins => age), total
+         from (values (2, 0), (1, 1), (0, 3)) as minutes (age, total);
          insert into service_instances (id, service, version, config_hash, started_at, seen_at)
          values (gen_random_uuid(), 'push-worker', '1', 'h', now(), now()),
              (gen_random_uuid(), 'push-worker', '1', 'h', now(), now() - interval '5 minutes');

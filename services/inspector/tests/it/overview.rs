@@ -189,7 +189,8 @@ async fn subscribe_all(app: &TestApp, sources: &str, count: i32, state: &str) {
 async fn attempt(app: &TestApp, source: &str, outcomes: &[&str], age: &str) {
     let sql = "with delivery as (
              insert into deliveries (id, subscription_id, source, sequence, received_at, state, completed_at, next_attempt_at)
-             values ('dlv_' || $1, 'sub_' || $1 || '1', $1, 1, now(), 'delivered', now(), now()) returning id)
+             values ('dlv_' || $1, 'sub_' || $1 || '1', $1, 1, now(), 'delivered', now() - $3::text::interval, now())
+             returning id)
          insert into attempts (delivery_id, number, claim_token, started_at, duration_ms, outcome, url, worker, late)
          select id, number, gen_random_uuid(), now() - $3::text::interval, 5, outcome, 'https://receiver.example/', 'w', false
          from delivery, unnest($2::text[]) with ordinality as given (outcome, number)";
@@ -213,12 +214,12 @@ async fn success_rate_and_routes_cover_only_the_callers_sources() {
     app.db
         .execute("update subscription_cursors set state = 'paused' where subscription_id = 'sub_alpha2'", &[])
         .await;
-    assert_order(&text(&ada, "/").await, &["50%", "Success rate", "of 2 recent attempts"]);
+    assert_order(&text(&ada, "/").await, &["100%", "Success rate", "of 1 recent delivery"]);
     assert_order(
         &text(&ada, "/?span=day").await,
         &[
-            "67%",
-            "of 3 recent attempts",
+            "100%",
+            "of 2 recent deliveries",
             "Routes",
             "alpha-2",
             "Paused",
@@ -229,7 +230,7 @@ async fn success_rate_and_routes_cover_only_the_callers_sources() {
         ],
     );
     let page = text(&mem, "/?span=day").await;
-    assert_order(&page, &["50%", "Routes", "1 event in the last day", "alpha-2", "alpha-1"]);
+    assert_order(&page, &["of 1 recent delivery", "Routes", "1 event in the last day", "alpha-2", "alpha-1"]);
     assert!(!page.contains("beta"), "{page}");
 }
 

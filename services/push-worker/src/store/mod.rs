@@ -125,7 +125,7 @@ hooks_core::statements! {
     /// Finds counted events that may be stored now.
     SUPPRESSED =
         "select subject as subscription, kind, details->>'reason' as reason from hooks_relay.system_notices
-         where suppressed > 0 and announced_at < now() - interval '1 minute'
+         where suppressed > 0 and announced_at < now() - hooks_relay.notice_interval(kind)
          limit 100";
 }
 

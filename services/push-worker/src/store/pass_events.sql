@@ -52,9 +52,13 @@ full_at as (
 moved as (
     update hooks_relay.subscription_cursors c
     set cursor = coalesce(f.sequence - 1, p.reached),
+        unmatched = case when l.sequence is null then c.unmatched else 0 end
+            + hooks_relay.count_events(c.source, coalesce(l.sequence, c.cursor), coalesce(f.sequence - 1, p.reached)),
         caught_up_at = case when p.is_newest and f.sequence is null then clock_timestamp() else c.caught_up_at end
     from passed p
     left join full_at f on f.subscription_id = p.subscription_id
+    left join (select subscription_id, max(sequence) as sequence from matching group by subscription_id) l
+        on l.subscription_id = p.subscription_id
     where c.subscription_id = p.subscription_id
     returning c.subscription_id, c.cursor, f.sequence is not null as is_full
 )

@@ -53,6 +53,9 @@ moved as (
         cycle_attempts = d.cycle_attempts + coalesce(o.sent, false)::int,
         unsent = d.unsent + coalesce(not o.sent, false)::int,
         unsent_reason = case when o.id is null then d.unsent_reason when not o.sent then o.error end,
+        unsent_total = d.unsent_total + coalesce(not o.sent, false)::int,
+        unsent_history = case when o.sent is not false then d.unsent_history else hooks_relay.with_unsent_try(
+            d.unsent_history, d.attempts + d.unsent_total + 1, now() - o.age * interval '1 millisecond', o.error) end,
         state = coalesce(o.state, d.state),
         completed_at = case when o.id is null then d.completed_at
             when o.state <> 'pending' then o.ended_at end,

@@ -19,6 +19,9 @@ moved as (
         cycle_attempts = d.cycle_attempts + g.sent::int,
         unsent = d.unsent + (not g.sent)::int,
         unsent_reason = case when not g.sent then g.error end,
+        unsent_total = d.unsent_total + (not g.sent)::int,
+        unsent_history = case when g.sent then d.unsent_history else hooks_relay.with_unsent_try(d.unsent_history,
+            d.attempts + d.unsent_total + 1, now() - g.age * interval '1 millisecond', g.error) end,
         state = g.state,
         completed_at = case when g.state <> 'pending' then clock_timestamp() - g.age * interval '1 millisecond' end,
         next_attempt_at = case when g.state = 'pending'

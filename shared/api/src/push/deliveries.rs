@@ -53,6 +53,8 @@ pub struct Delivery {
     pub state: DeliveryState,
     /// Requests sent so far.
     pub attempts: i32,
+    /// `attempts`, plus the tries that sent no request, as when a script fails.
+    pub tries: i32,
     /// Requests sent since the last replay.
     pub cycle_attempts: i32,
     /// When the next request is due.
@@ -88,7 +90,7 @@ impl Delivery {
             DeliveryState::Pending if self.subscription_state != SubscriptionState::Active => {
                 return format!("Pending, subscription {}", self.subscription_state);
             }
-            DeliveryState::Pending if self.attempts > 0 => "Retrying",
+            DeliveryState::Pending if self.tries > 0 => "Retrying",
             DeliveryState::Pending => "Pending",
             DeliveryState::Processing => "Sending",
             DeliveryState::Delivered => "Delivered",
@@ -148,8 +150,41 @@ pub struct DeliveryDetail {
     pub planned_at: Option<Timestamp>,
     /// The attempts, oldest first. Contains at most the newest 500.
     pub attempt_history: Vec<Attempt>,
+    /// The tries that sent no request, oldest first. Contains at most the newest 20.
+    pub unsent_history: Vec<UnsentTry>,
     /// Age of the provider's signature, if the receiver may have rejected the last request because of it.
     pub stale_signature_seconds: Option<f64>,
+}
+
+impl DeliveryDetail {
+    /// Both histories in one list, oldest first, with the number of each try.
+    pub fn tries(&self) -> Vec<(i32, Try<'_>)> {
+        let unsent = &self.unsent_history;
+        let forgotten = self.delivery.tries - self.delivery.attempts - unsent.len() as i32;
+        // Requests get the numbers that the other tries leave free.
+        let skip = |number: i32, other: &UnsentTry| number + i32::from(other.number <= number);
+        let number = |attempt: &Attempt| unsent.iter().fold(attempt.number + forgotten, skip);
+        let sent = self.attempt_history.iter().map(|attempt| (number(attempt), Try::Sent(attempt)));
+        let mut all: Vec<_> = sent.chain(unsent.iter().map(|one| (one.number, Try::Unsent(one)))).collect();
+        all.sort_by_key(|(number, _)| *number);
+        all
+    }
+}
+
+/// An entry in the history of a delivery.
+#[derive(Debug, Clone, Copy)]
+pub enum Try<'a> {
+    Sent(&'a Attempt),
+    Unsent(&'a UnsentTry),
+}
+
+/// A try that sent no request: the script failed, the destination is not allowed, or the request is invalid.
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+pub struct UnsentTry {
+    /// Its position among all tries of the delivery, starting at 1.
+    pub number: i32,
+    pub at: Timestamp,
+    pub reason: String,
 }
 
 /// What a delivery waits for, and how often it could not be sent.

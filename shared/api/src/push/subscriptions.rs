@@ -9,6 +9,11 @@ use postgres_from_row::FromRow;
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
+/// Failed deliveries, and those ahead of a delivery, are counted up to this number. One more means "more than that".
+pub const MAX_COUNTED: i64 = 1_000;
+/// Most filters exclude a few events in a row, which is not worth a mention.
+const MIN_UNMATCHED: i64 = 10;
+
 /// The parameters of `GET /api/push-subscriptions`.
 #[derive(Debug, Clone, Default, Serialize, Deserialize, IntoParams)]
 #[serde(default)]
@@ -44,6 +49,10 @@ pub struct Subscription {
     /// Who changed the state.
     pub state_by: Option<String>,
     pub state_at: Timestamp,
+    /// Whether its source is paused, so that nothing is sent.
+    pub source_paused: bool,
+    /// How many events in a row its current filter has excluded.
+    pub unmatched: i64,
     /// Sequence up to which events have deliveries.
     pub cursor: i64,
     /// Events after `cursor`. They have no delivery yet. With a filter, 0 while push-workers apply it to new events at
@@ -78,6 +87,11 @@ impl Subscription {
     /// The events that wait to be sent, with or without a delivery.
     pub fn pending(&self) -> i64 {
         self.lag.events
+    }
+
+    /// Whether it is idle because its filter has excluded all recent events.
+    pub fn matches_nothing(&self) -> bool {
+        self.state == SubscriptionState::Active && self.pending() == 0 && self.unmatched >= MIN_UNMATCHED
     }
 }
 
@@ -122,6 +136,10 @@ pub struct SubscriptionStatus {
     pub next_due: Option<Timestamp>,
     /// Seconds since the oldest pending event arrived.
     pub lag_seconds: Option<f64>,
+    /// The newest 200 deliveries, without those that were cancelled or have not been tried yet.
+    pub tried: i64,
+    /// How many of these were delivered.
+    pub delivered: i64,
     /// Attempts of the newest 200 deliveries.
     pub attempts: i64,
     /// Number of these attempts that succeeded.

@@ -5,9 +5,10 @@ use crate::client::request::NoParameters;
 use crate::output::printable;
 use anyhow::Result;
 use hooks_api::ErrorCode;
+use hooks_api::overview::Overview;
 use hooks_api::push::{FilterPreview, FilterPreviewQuery};
 use hooks_api::sources::{ChangedSource, NewSource, NewSourceSecret, SourceSettings};
-use hooks_api::sources::{Listener, ListenerQuery, RejectedRequest, RejectedRequestDetail, Source};
+use hooks_api::sources::{Listener, ListenerQuery, RejectedRequestDetail, Rejections, Source};
 use reqwest::Method;
 
 /// The result of looking for a rejected request.
@@ -63,11 +64,10 @@ impl Inspector {
         self.get(url, &format!("source {}", printable(source))).await
     }
 
-    /// Newest first.
-    pub async fn rejected_requests(&self, source: &str) -> Result<Vec<RejectedRequest>> {
-        self.pages(&["api", "sources", source, "rejected"], &NoParameters {}, "rejected requests")?
-            .all()
-            .await
+    /// The sources that rejected requests in the last hour. `None` unless the caller is an administrator.
+    pub async fn rejections(&self) -> Result<Option<Vec<Rejections>>> {
+        let overview: Overview = self.get(self.url(&["api", "overview"]), "overview").await?;
+        Ok(overview.rejected)
     }
 
     /// The rejected request with this id, or the newest one. Fails if the source does not record rejected requests.

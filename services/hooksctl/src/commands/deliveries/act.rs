@@ -99,7 +99,7 @@ async fn act(
         return line(&json!({"id": id, "done": action.past()}).to_string());
     }
     match (action, stdout_is_terminal()) {
-        (Action::Retry, true) => return outcome::report(inspector, id, delivery.attempts).await,
+        (Action::Retry, true) => return outcome::report(inspector, id, delivery.tries).await,
         (Action::Cancel, true) => done(&format!("{} {}", action.past(), route(&delivery))),
         (_, false) => note(&format!("{} {}", action.past(), printable(id.as_str()))),
     }

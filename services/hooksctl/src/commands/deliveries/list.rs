@@ -90,7 +90,7 @@ fn cells(delivery: &Delivery) -> Vec<String> {
         paint.paint(Colour::Faint, &event_name(delivery)),
         printable(&delivery.subscription_name),
         format!("{}{problem}", state(paint, delivery)),
-        delivery.attempts.to_string(),
+        delivery.tries.to_string(),
         paint.paint(Colour::Faint, &when.unwrap_or_default()),
     ]
 }

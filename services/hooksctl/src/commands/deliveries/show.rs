@@ -8,7 +8,7 @@ use crate::output::delivery::{RequestResult, event_name, is_held, route, state};
 use crate::output::fields::{facts, json_line, optional, time};
 use crate::output::{Column, Paint, Table, duration, excerpt, line, printable, prose, quoted, step};
 use anyhow::Result;
-use hooks_api::push::{Attempt, Delivery, DeliveryDetail};
+use hooks_api::push::{Attempt, Delivery, DeliveryDetail, Try};
 use hooks_api::{DeliveryState, SignatureRenewal};
 
 /// Show whether an event arrived, or why not
@@ -114,16 +114,23 @@ fn print_attempts(detail: &DeliveryDetail) -> Result<()> {
     if detail.attempt_history.iter().any(|attempt| attempt.response.is_some()) {
         columns.push(Column::left("Response"));
     }
-    let mut rows: Vec<Vec<String>> = detail.attempt_history.iter().map(cells).collect();
+    let mut rows: Vec<Vec<String>> = detail.tries().into_iter().map(cells).collect();
     if let Some(at) = detail.planned_at {
-        let next = detail.delivery.attempts + 1;
+        let next = detail.delivery.tries + 1;
         rows.push(vec![String::new(), next.to_string(), time(at), "planned".to_owned()]);
     }
     Table::new(&columns).print(&rows)?;
     if rows.is_empty() { Ok(()) } else { line("") }
 }
 
-fn cells(attempt: &Attempt) -> Vec<String> {
+fn cells((number, one): (i32, Try<'_>)) -> Vec<String> {
+    let attempt = match one {
+        Try::Sent(attempt) => attempt,
+        Try::Unsent(unsent) => {
+            let result = format!("not sent: {}", printable(&unsent.reason));
+            return vec![String::new(), number.to_string(), time(unsent.at), result];
+        }
+    };
     let late = if attempt.late { " (late)" } else { "" };
     let signature = match attempt.signature {
         Some(SignatureRenewal::Renewed) => " (signature renewed)",
@@ -134,7 +141,7 @@ fn cells(attempt: &Attempt) -> Vec<String> {
     };
     let mut cells = vec![
         String::new(),
-        attempt.number.to_string(),
+        number.to_string(),
         time(attempt.started_at),
         format!("{}{late}{signature}", RequestResult::from(attempt)),
         duration(attempt.duration_ms.into()),

@@ -49,7 +49,11 @@ pub fn finding(source: &SourceSummary) -> Option<Finding> {
             let detail = format!("`{name}` {state}, but {still}: hooksctl push list --source {name}");
             Some(Finding::warning("removed source", detail))
         }
-        SourceStatus::Active | SourceStatus::Deleted => None,
+        SourceStatus::Active => {
+            let verdict = printable(source.rejecting.as_deref()?).replace('_', " ");
+            Some(Finding::warning("sources", format!("{name} is rejecting its requests: {verdict}")))
+        }
+        SourceStatus::Deleted => None,
     }
 }
 

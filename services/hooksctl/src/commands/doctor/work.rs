@@ -5,7 +5,7 @@ use super::report::Report;
 use super::stream::first_line;
 use crate::client::Inspector;
 use crate::error::{Exit, ExitExt as _};
-use crate::output::delivery::{event_name, last_problem, pending};
+use crate::output::delivery::{event_name, failed, last_problem, pending, try_filter};
 use crate::output::fields::optional;
 use crate::output::{printable, quoted};
 use anyhow::Result;
@@ -72,6 +72,7 @@ async fn deliveries(inspector: &Inspector) -> Result<Vec<Finding>> {
         };
         findings.push(Finding::good("deliveries", &brief).brief(&brief));
     }
+    findings.extend(unmatched(&subscriptions));
     let now = OffsetDateTime::now_utc();
     findings.extend(subscriptions.iter().flat_map(|subscription| expiring(&subscription.settings, now)));
     let without_secret: BTreeSet<String> = subscriptions
@@ -94,6 +95,19 @@ async fn deliveries(inspector: &Inspector) -> Result<Vec<Finding>> {
         findings.push(advice.command(format!("hooksctl push add {SYSTEM_SOURCE} URL --name alerts")));
     }
     Ok(findings)
+}
+
+/// Names the filter that has excluded the most events in a row. Rare events are normal, so this is no warning.
+fn unmatched(subscriptions: &[Subscription]) -> Option<Finding> {
+    let all = subscriptions.iter().filter(|subscription| subscription.matches_nothing());
+    let first = all.clone().max_by_key(|subscription| subscription.unmatched)?;
+    let others = match all.count() - 1 {
+        0 => String::new(),
+        count => format!("; `hooksctl push list` shows {count} more without matches"),
+    };
+    let name = printable(&first.settings.name);
+    let detail = format!("{name}: none of the last {} events matched its filter{others}", first.unmatched);
+    Some(Finding::advice("deliveries", detail).command(try_filter(first)))
 }
 
 /// Warns of the certificates of a subscription that have expired, or will within [`EXPIRY_NOTICE`].
@@ -129,6 +143,10 @@ async fn check_subscription(
     if let Some(held) = held(subscription) {
         return Ok(warning(&held, format!("hooksctl push resume {}", quoted(&name))));
     }
+    if subscription.source_paused && subscription.pending() > 0 {
+        let text = format!("its source is paused, {} pending", pending(&subscription.lag));
+        return Ok(warning(&text, format!("hooksctl push show {}", quoted(&name))));
+    }
     if let Some(cause) = subscription.lag.limited_by {
         let minutes = subscription.lag.oldest_seconds.unwrap_or_default() as i64 / 60;
         let (reason, count, advice) = (cause.reason(), pending(&subscription.lag), cause.advice());
@@ -139,7 +157,7 @@ async fn check_subscription(
     let window = small_window(subscription);
     let counts =
         [(subscription.failed, DeliveryState::Failed), (subscription.pending(), DeliveryState::Pending)];
-    for (count, state) in counts.into_iter().filter(|(count, _)| *count > 0) {
+    for (_, state) in counts.into_iter().filter(|(count, _)| *count > 0) {
         let Some((delivery, problem)) = newest_problem(inspector, subscription, state).await? else {
             continue;
         };
@@ -147,7 +165,7 @@ async fn check_subscription(
         let option = if is_alone { String::new() } else { format!(" --subscription {}", quoted(&name)) };
         let show = format!("hooksctl deliveries show {}{option}", event_name(&delivery));
         let count =
-            if state == DeliveryState::Pending { pending(&subscription.lag) } else { count.to_string() };
+            if state == DeliveryState::Pending { pending(&subscription.lag) } else { failed(subscription) };
         return Ok(warning(&format!("{count} {state}, {problem}{window}"), show));
     }
     Ok(window.and_then(|window| warning(&window, format!("hooksctl push show {}", quoted(&name)))))
@@ -195,7 +213,11 @@ async fn newest_problem(
         ..DeliveryQuery::default()
     };
     let page = inspector.deliveries(&query)?.next().await?.unwrap_or_default();
-    let found = page.into_iter().find_map(|delivery| Some((last_problem(&delivery)?, delivery)));
+    // A delivery can fail without an attempt, as when its event expires.
+    let problem = |delivery: &Delivery| {
+        last_problem(delivery).or_else(|| Some(delivery.failure?.as_str().replace('_', " ")))
+    };
+    let found = page.into_iter().find_map(|delivery| Some((problem(&delivery)?, delivery)));
     let Some((mut problem, delivery)) = found else { return Ok(None) };
     // Only attempts show that a push-worker has other keys than ingest.
     let attempts = inspector.delivery(&delivery.id).await?.attempt_history;
@@ -207,16 +229,19 @@ async fn newest_problem(
 
 /// Reports the sources that rejected requests within the last hour.
 async fn requests(inspector: &Inspector) -> Result<Vec<Finding>> {
-    let hour_ago = OffsetDateTime::now_utc() - Duration::HOUR;
+    let Some(all) = inspector.rejections().await? else {
+        return Ok(vec![Finding::skipped("requests", "only administrators see rejected requests")]);
+    };
     let mut findings = Vec::new();
-    for source in inspector.sources().await? {
-        let mut recent = inspector.rejected_requests(&source.name).await?;
-        recent.retain(|request| request.at.0 > hour_ago);
-        let Some(newest) = recent.first() else { continue };
-        let (name, reason) = (printable(&source.name), optional(newest.reasons.first().map(String::as_str)));
-        let detail = format!("{name}: {} rejected in the last hour. {reason}", recent.len());
-        findings
-            .push(Finding::warning("requests", detail).command(format!("hooksctl signature explain {name}")));
+    for recent in all {
+        let (name, reason) = (printable(&recent.source), optional(recent.reason.as_deref()));
+        let detail =
+            format!("{name}: {} rejected in the last hour{}. {reason}", recent.requests, recent.qualifier());
+        let finding = Finding::warning("requests", detail);
+        findings.push(match recent.kept {
+            0 => finding,
+            _ => finding.command(format!("hooksctl signature explain {name}")),
+        });
     }
     if findings.is_empty() {
         let brief = "none rejected in the last hour";

@@ -8,6 +8,7 @@ use crate::client::Inspector;
 use crate::client::receiver::spelled_out;
 use crate::error::CommandError;
 use crate::output::confirm::confirm;
+use crate::output::delivery::filter_text;
 use crate::output::fields::json_line;
 use crate::output::{counted, done, line, note, printable, quoted, step};
 use anyhow::{Context, Result};
@@ -88,7 +89,7 @@ pub async fn add(global: &Global, args: AddArgs) -> Result<()> {
         return json_line(&created);
     }
     let subscription = &created.subscription;
-    let (source, filter) = (printable(&subscription.source), show::filter_text(&subscription.settings));
+    let (source, filter) = (printable(&subscription.source), filter_text(&subscription.settings));
     let events = match args.since {
         Start::Latest => format!("New events of {source}"),
         Start::After(0) => format!("All events of {source}"),

@@ -2,7 +2,7 @@
 
 use crate::args::Global;
 use crate::client::Inspector;
-use crate::output::delivery::pending;
+use crate::output::delivery::{failed, filter_text, pending, try_filter};
 use crate::output::fields::{List, facts, json_line, time};
 use crate::output::{
     Colour, Column, Mark, Paint, counted, is_unicode, line, note, printable, prose, quoted, step,
@@ -15,8 +15,6 @@ use hooks_api::push::{Subscription, window};
 use hooks_api::{SubscriptionState, WindowReason};
 use hooks_http1::certificate_expiry;
 
-/// The API stops counting failed deliveries just above this number.
-const MAX_COUNTED: i64 = 1000;
 /// The columns that are left out if no subscription has such a setting.
 const FILTER_COLUMN: usize = 2;
 const OPTIONS_COLUMN: usize = 7;
@@ -127,22 +125,10 @@ fn certificates(tls: &Tls) -> String {
     all.into_iter().filter_map(describe).collect::<Vec<_>>().join(", ")
 }
 
-/// The filter as it was written: in the short form or as JSON.
-pub fn filter_text(settings: &Settings) -> Option<String> {
-    let filter = settings.r#where.as_ref()?;
-    Some(filter.as_str().map_or_else(|| filter.to_string(), str::to_owned))
-}
-
-fn failed(subscription: &Subscription) -> String {
-    if subscription.failed > MAX_COUNTED {
-        format!(">{MAX_COUNTED}")
-    } else {
-        subscription.failed.to_string()
-    }
-}
-
 fn status(subscription: &Subscription) -> String {
     let (mark, word) = match subscription.state {
+        SubscriptionState::Active if subscription.source_paused => (Mark::Warning, "Source paused"),
+        SubscriptionState::Active if subscription.matches_nothing() => return "No matches".to_owned(),
         SubscriptionState::Active if subscription.lag.limited_by.is_some() => (Mark::Warning, "Lagging"),
         SubscriptionState::Active if subscription.backoff_until.is_some() => match subscription.window_reason
         {
@@ -187,15 +173,23 @@ pub async fn print(global: &Global, inspector: &Inspector, subscription: &Subscr
             format!("hooksctl deliveries retry --subscription {} --state pending --yes", quoted(&name));
         line(&step("Send the backlog now", &retry))?;
     }
+    if subscription.matches_nothing() {
+        line(&step("Try the filter", &try_filter(subscription)))?;
+    }
     if subscription.state == SubscriptionState::Disabled {
         line(&step("After you fix the cause", &format!("hooksctl push resume {}", quoted(&name))))?;
     }
     line("")?;
+    let wait = current.lag_seconds.filter(|seconds| *seconds >= 60.0);
+    let delivered =
+        (current.tried > 0).then(|| format!("{} of the last {}", current.delivered, current.tried));
     let mut rows = vec![("Source", source.clone())];
     rows.extend(setting_rows(subscription));
     rows.extend([
         ("Last event", format!("{source}/{}", subscription.cursor)),
         ("Deliveries", format!("{} pending, {} failed", pending(&subscription.lag), failed(subscription))),
+        ("Longest wait", wait.map(|seconds| format!("{} min", seconds as i64 / 60)).unwrap_or_default()),
+        ("Delivered", delivered.unwrap_or_default()),
         ("Failing since", failing_since.map(time).unwrap_or_default()),
         ("Created", format!("{} by {}", time(subscription.created_at), printable(&subscription.created_by))),
         ("Id", printable(id.as_str())),

@@ -105,6 +105,8 @@ fn cells(source: &SourceSummary) -> Vec<String> {
         number => format!("{name}/{number}"),
     };
     let (colour, status) = match source.status {
+        _ if source.rejecting.is_some() => (Colour::Warning, "rejecting"),
+        Some(SourceStatus::Active) if source.paused => (Colour::Faint, "paused"),
         Some(SourceStatus::Active) => (Colour::Good, "active"),
         Some(SourceStatus::NeedsSecret) => (Colour::Warning, "needs a secret"),
         Some(SourceStatus::Invalid) => (Colour::Bad, "invalid"),
@@ -123,6 +125,9 @@ fn cells(source: &SourceSummary) -> Vec<String> {
 }
 
 fn remark(source: &SourceSummary) -> String {
+    if let Some(verdict) = &source.rejecting {
+        return printable(verdict).replace('_', " ");
+    }
     let is_deleted = source.status == Some(SourceStatus::Deleted);
     match (source.managed_by, source.push_subscriptions) {
         _ if source.overrides_managed => "(overrides a managed source)".to_owned(),

@@ -92,6 +92,11 @@ fn delivery_steps(detail: &DeliveryDetail) -> Vec<Step> {
         .iter()
         .map(|attempt| attempt_step(&delivery.subscription_name, attempt))
         .collect();
+    steps.extend(detail.unsent_history.iter().map(|unsent| Step {
+        at: unsent.at.0,
+        tone: Some(Tone::Bad),
+        what: html! { (delivery.subscription_name) " was not sent a request: " (unsent.reason) },
+    }));
     let end = match delivery.state {
         DeliveryState::Failed => "Gave up on ",
         DeliveryState::Cancelled => "Cancelled for ",
@@ -149,7 +154,7 @@ fn planned(detail: &DeliveryDetail) -> Markup {
     html! { @if let Some(at) = detail.planned_at {
         li.faint {
             (when(at)) span.sign aria-hidden="true" { "○" }
-            div { (delivery.subscription_name) ", attempt " (delivery.attempts + 1) }
+            div { (delivery.subscription_name) ", attempt " (delivery.tries + 1) }
         }
     } }
 }

@@ -3,7 +3,7 @@
 pub mod first_run;
 mod routes;
 
-use super::api;
+use super::api::{self, REJECTIONS_KEPT};
 use crate::http::caller::VisibleSources;
 use crate::http::error::Error;
 use crate::http::{RequestContext, Response, encode};
@@ -12,19 +12,17 @@ use crate::push::pages::status::{Problem, Row, StatusList, is_failing, problem, 
 use crate::push::store::deliveries::DeliveryFilter;
 use crate::push::store::status::Success;
 use crate::sources::api::sources::{received, visible};
-use crate::sources::pages::rejected::stored;
 use crate::sources::pages::status::attention;
-use crate::sources::store::rejected::{MAX_STORED, Recent};
 use crate::sources::store::sources::IngestProblem;
-use crate::ui::layout::{finding, page_with, sentence};
+use crate::ui::layout::{finding, page_with};
 use crate::ui::period;
-use crate::ui::phrases::{counted, pending_count, pending_since};
+use crate::ui::phrases::{capped, counted, pending_count, pending_since};
 use crate::ui::plot::{self, Span, Unit};
 use crate::ui::words::{Tone, count, grouped, prose, status, when};
 use crate::{push, sources};
 use hooks_api::overview::{Overview, Period, Process, StoreProblem};
-use hooks_api::push::{Lag, Subscription};
-use hooks_api::sources::Source;
+use hooks_api::push::{Lag, MAX_COUNTED, Subscription};
+use hooks_api::sources::{Rejections, Source};
 use hooks_api::{DeliveryState, SubscriptionState};
 use hooks_core::config::SYSTEM_SOURCE;
 use hooks_core::store_problems::store_problems;
@@ -33,8 +31,6 @@ use std::collections::{BTreeSet, HashMap};
 
 /// Failed deliveries are counted up to this number.
 const MAX_COUNT: i64 = 10_000;
-/// Ingest deletes rejected requests after this period.
-const REJECTIONS_KEPT: Period = Period::Day;
 /// Findings that are shown at once, and at most after unfolding.
 const MAX_FINDINGS: usize = 5;
 const MAX_UNFOLDED: usize = 50;
@@ -46,7 +42,6 @@ struct Status {
     sources: Vec<Source>,
     /// Events per source in the period.
     received: HashMap<String, i64>,
-    rejected: Vec<Recent>,
     /// All subscriptions, the most urgent first.
     subscriptions: Vec<Subscription>,
     success: Success,
@@ -66,16 +61,11 @@ pub async fn show(context: RequestContext) -> Result<Response, Error> {
     let received = received(&db, &sources::store::sources::heads(&db).await?, since(period)).await?;
     let only = (context.caller.visible_sources() != VisibleSources::All).then_some(subscriptions.as_slice());
     let success = push::store::status::success(&db, only, since(period)).await?;
-    let rejected = if context.caller.is_admin() {
-        sources::store::rejected::recent(&db, since(period.min(REJECTIONS_KEPT))).await?
-    } else {
-        Vec::new()
-    };
     drop(db);
     let routes = routes::show(&context, &sources, &subscriptions, &received, period).await?;
     // The relay's own events are not what users look for here.
     sources.retain(|source| source.name != SYSTEM_SOURCE);
-    let now = Status { period, overview, sources, received, rejected, subscriptions, success };
+    let now = Status { period, overview, sources, received, subscriptions, success };
     // A week has seven times the samples of a day, and changes slowly.
     let refresh_seconds = if period == Period::Week { 60 } else { 15 };
     let content = html! {
@@ -106,9 +96,12 @@ impl Status {
         self.subscriptions.iter().map(|subscription| subscription.lag).sum()
     }
 
-    fn failed(&self) -> i64 {
-        let visible = || self.subscriptions.iter().map(|subscription| subscription.failed).sum();
-        self.overview.failed.unwrap_or_else(visible)
+    /// The number of failed deliveries, and up to which it is exact.
+    fn failed(&self) -> (i64, i64) {
+        match self.overview.failed {
+            Some(failed) => (failed, MAX_COUNT),
+            None => (self.subscriptions.iter().map(|subscription| subscription.failed).sum(), MAX_COUNTED),
+        }
     }
 
     /// Whether there are subscriptions, but none for the relay's own events.
@@ -142,7 +135,7 @@ impl Status {
             problems.extend(ingest.iter().map(ingest_problem));
         }
         problems.extend(attention(context, &self.sources));
-        problems.extend(self.rejected.iter().map(|recent| self.rejection_problem(recent)));
+        problems.extend(self.overview.rejected.iter().flatten().map(|recent| self.rejection_problem(recent)));
         let total = problems.len() + unlisted;
         problems.truncate(MAX_UNFOLDED);
         let (first, rest) = problems.split_at(total.min(MAX_FINDINGS));
@@ -171,16 +164,17 @@ impl Status {
     }
 
     fn no_problems(&self) -> Markup {
-        let (active, paused): (Vec<_>, Vec<_>) = self
-            .subscriptions
-            .iter()
-            .partition(|subscription| subscription.state == SubscriptionState::Active);
+        let (active, paused): (Vec<_>, Vec<_>) = self.subscriptions.iter().partition(|subscription| {
+            subscription.state == SubscriptionState::Active && !subscription.source_paused
+        });
         let lag: Lag = active.into_iter().map(|subscription| subscription.lag).sum();
         let (tone, text) = match lag.events {
             _ if self.subscriptions.is_empty() => {
                 (Tone::Good, "Events arrive. No subscription sends them on.".to_owned())
             }
-            0 if !paused.is_empty() => (Tone::Good, "Nothing needs attention.".to_owned()),
+            0 if !paused.is_empty() || self.subscriptions.iter().any(Subscription::matches_nothing) => {
+                (Tone::Good, "Nothing needs attention.".to_owned())
+            }
             0 => (Tone::Good, "Everything received has been delivered.".to_owned()),
             _ => (Tone::Busy, format!("Sending. {}", pending_since(&lag))),
         };
@@ -221,26 +215,17 @@ impl Status {
         found
     }
 
-    fn rejection_problem(&self, recent: &Recent) -> Markup {
-        let total = stored(recent.count);
-        let requests = if recent.count == 1 { "request" } else { "requests" };
-        let source = encode(&recent.source);
-        let words = html! {
-            strong { a href=(format!("/sources/{source}")) { (recent.source) } }
-            " " (total) " " (requests) " rejected in the last " (self.period.min(REJECTIONS_KEPT).as_str()) "."
-            @if let Some(reason) = &recent.reason { " " (sentence(reason)) }
-        };
-        let link =
-            html! { a.button href=(format!("/sources/{source}/rejected/{}", recent.id)) { "See why" } };
-        finding(Tone::Warning, words, link)
+    fn rejection_problem(&self, recent: &Rejections) -> Markup {
+        let path = format!("/sources/{}", encode(&recent.source));
+        let name = html! { strong { a href=(path) { (recent.source) } } " " };
+        sources::pages::rejected::summary(name, recent, self.period.min(REJECTIONS_KEPT).as_str())
     }
 
     fn tiles(&self, context: &RequestContext) -> Markup {
         let hours = period::length(self.period).whole_hours();
         let events: i64 = self.sources.iter().filter_map(|source| self.received.get(&source.name)).sum();
-        let rejected: i64 = self.rejected.iter().map(|recent| recent.count).sum();
-        let more = if self.rejected.iter().any(|recent| recent.count >= MAX_STORED) { "+" } else { "" };
-        let failed = self.failed();
+        let rejected: i64 = self.overview.rejected.iter().flatten().map(|recent| recent.requests).sum();
+        let (failed, max_failed) = self.failed();
         let tile = |path: &str, class: &str, n: &str, name: &str, when: &str| {
             html! { a class=(format!("tile {class}")) href=(path) {
                 b { (n) } span { (name) } @if !when.is_empty() { small { "past " (when) } }
@@ -248,12 +233,12 @@ impl Status {
         };
         html! { div.tiles {
             (tile(&format!("/events?last={hours}h"), "", &grouped(events), "Events received", self.period.as_str()))
-            (success_tile(self.success.succeeded, self.success.attempts))
+            (success_tile(self.success.delivered, self.success.tried))
             (tile("/deliveries?state=pending", "", &pending_count(&self.lag()), "Pending", ""))
             (tile(
                 "/deliveries?state=failed",
                 if failed > 0 { "bad" } else { "" },
-                &count(failed, MAX_COUNT),
+                &count(failed, max_failed),
                 "Failed",
                 "",
             ))
@@ -261,7 +246,7 @@ impl Status {
                 (tile(
                     "/rejected",
                     if rejected > 0 { "wait" } else { "" },
-                    &format!("{}{more}", grouped(rejected)),
+                    &grouped(rejected),
                     "Rejected",
                     self.period.min(REJECTIONS_KEPT).as_str(),
                 ))
@@ -332,7 +317,7 @@ async fn subscription_problem(context: &RequestContext, row: &Row, detailed: boo
     if subscription.state != SubscriptionState::Active || subscription.failed == 0 || !detailed {
         let review = html! { a.button href=(row.path()) { "Review" } };
         let failed = html! { @if subscription.failed > 0 && row.pending() > 0 {
-            (counted(subscription.failed, "delivery")) " failed. "
+            (capped(subscription.failed, "delivery")) " failed. "
         } };
         return Ok(finding(row.tone, html! { (name) (failed) (row.words()) }, review));
     }
@@ -346,7 +331,7 @@ async fn subscription_problem(context: &RequestContext, row: &Row, detailed: boo
     let review = html! { a.button href=(row.deliveries(DeliveryState::Failed)) { "Review" } };
     let words = html! {
         (name)
-        (counted(subscription.failed, "delivery")) " failed."
+        (capped(subscription.failed, "delivery")) " failed."
         @if let Some(last) = &newest && let Some(at) = last.completed_at {
             @match (last.last_status, &last.last_error) {
                 (Some(status), _) => { " Last response: " (status) ", " (when(at)) "." },

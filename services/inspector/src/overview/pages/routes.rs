@@ -73,7 +73,7 @@ fn origin(source: &Source, received: Option<i64>, period: Period) -> Markup {
     html! { div.origin {
         a href=(format!("/sources/{}", encode(&source.name))) { (source.name) }
         @if !provider(source).eq_ignore_ascii_case(&source.name) { " " span.faint { (provider(source)) } }
-        @if source.paused || source.status != SourceStatus::Active { " " (short(source)) }
+        @if source.paused || source.rejecting.is_some() || source.status != SourceStatus::Active { " " (short(source)) }
         small { @match source.last_received_at {
             Some(at) => {
                 @if let Some(received) = received {

@@ -17,6 +17,8 @@ pub async fn show(context: RequestContext) -> Result<Json<SubscriptionStatus>, E
         in_flight: activity.in_flight,
         next_due: activity.next_due.map(Timestamp),
         lag_seconds: subscription.lag.oldest_seconds,
+        tried: activity.tried,
+        delivered: activity.delivered,
         attempts: activity.attempts,
         succeeded: activity.succeeded,
         median_ms: activity.median_ms,

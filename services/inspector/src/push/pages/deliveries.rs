@@ -144,7 +144,7 @@ fn table(
                     td.first { (link(row, titles)) }
                     td.source { (row.subscription_name) }
                     td.result { (outcome::delivery_summary(row)) }
-                    td.num data-l="attempts" { (row.attempts) }
+                    td.num data-l="attempts" { (row.tries) }
                     td.when { (when(row.received_at)) }
                 } }
                 @if rows.is_empty() {

@@ -8,11 +8,11 @@ use crate::push::deliveries;
 use crate::ui::fields::copyable;
 use crate::ui::layout::detail;
 use crate::ui::links::{EVENT_FILTERS, event_path};
-use crate::ui::phrases::{counted, signature, status_text};
+use crate::ui::phrases::{capped, signature, status_text};
 use crate::ui::words::{Tone, exact, full, full_or, sentence_case, sign, status, took, when};
 use hooks_api::Outcome;
 use hooks_api::SubscriptionState;
-use hooks_api::push::{Attempt, DeliveryDetail};
+use hooks_api::push::{Attempt, DeliveryDetail, Try};
 use maud::{Markup, html};
 
 pub async fn show(context: RequestContext) -> Result<Response, Error> {
@@ -48,22 +48,30 @@ fn history(found: &DeliveryDetail) -> Markup {
     html! { div.card.scroll { table.rows {
         thead { tr { th { "Attempt" } th { "Time" } th { "Result" } th.num { "Duration" } } }
         tbody {
-            @for attempt in &found.attempt_history { (row(attempt)) }
-            @if let Some(at) = found.planned_at { tr.faint {
-                td data-l="attempt" { (delivery.attempts + 1) } td { (when(at)) } td { "Planned" } td {}
+            @for (number, one) in found.tries() { @match one {
+                Try::Sent(attempt) => (row(number, attempt)),
+                Try::Unsent(unsent) => tr {
+                    td data-l="attempt" { (number) }
+                    td { (exact(unsent.at)) }
+                    td.wrap { (sign(Tone::Bad)) " Not sent" small { (unsent.reason) } }
+                    td {}
+                },
             } }
-            @else if found.attempt_history.is_empty() {
+            @if let Some(at) = found.planned_at { tr.faint {
+                td data-l="attempt" { (delivery.tries + 1) } td { (when(at)) } td { "Planned" } td {}
+            } }
+            @else if found.tries().is_empty() {
                 tr { td.none colspan="4" { "No request was sent yet." } }
             }
         }
     } } }
 }
 
-fn row(attempt: &Attempt) -> Markup {
+fn row(number: i32, attempt: &Attempt) -> Markup {
     let good = attempt.outcome == Outcome::Succeeded;
     let description = response(None, Some(attempt.outcome.into()), attempt.error_kind).unwrap_or_default();
     html! { tr {
-        td data-l="attempt" { (attempt.number) }
+        td data-l="attempt" { (number) }
         td { (exact(attempt.started_at)) }
         td.wrap {
             (sign(if good { Tone::Good } else { Tone::Bad })) " "
@@ -90,16 +98,11 @@ fn facts(found: &DeliveryDetail) -> Markup {
         }
         dt { "Subscription" }
         dd { (delivery.subscription_name) " " (subscription_status(delivery.subscription_state)) }
-        dt { "Attempts" } dd { (delivery.attempts) ", " (delivery.cycle_attempts) " since the last retry" }
+        dt { "Attempts" }
+        dd { (delivery.tries) ", " (delivery.cycle_attempts + about.unsent) " since the last retry" }
         @if delivery.completed_at.is_none() {
             dt { "Due" } dd { (full(delivery.next_attempt_at)) }
-            dt { "Before it" } dd { (counted(about.ahead, "delivery")) ", " (about.in_flight) " in progress" }
-        }
-        @if about.unsent > 0 {
-            dt { "Not sent" }
-            dd {
-                (counted(about.unsent, "time")) @if let Some(reason) = &about.unsent_reason { ": " (reason) }
-            }
+            dt { "Before it" } dd { (capped(about.ahead, "delivery")) ", " (about.in_flight) " in progress" }
         }
         @if about.lost_claims > 0 { dt { "Worker crashes" } dd { (about.lost_claims) } }
         dt { "Created" } dd { (full(delivery.created_at)) }

@@ -109,7 +109,7 @@ pub fn line(context: &RequestContext, detail: &DeliveryDetail, is_first: bool) -
         }
         state @ (DeliveryState::Pending | DeliveryState::Failed) => {
             @if state == DeliveryState::Failed { strong { "Not delivered to " (name) "." } }
-            @else if delivery.attempts > 0 && delivery.subscription_state == SubscriptionState::Active {
+            @else if delivery.tries > 0 && delivery.subscription_state == SubscriptionState::Active {
                 strong { "Retrying " (name) "." }
             }
             @else { strong { "Pending for " (name) "." } }

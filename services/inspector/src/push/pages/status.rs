@@ -9,15 +9,13 @@ use crate::ui::fields::{button, filter_text};
 use crate::ui::layout::finding;
 use crate::ui::phrases::{counted, pending_count};
 use crate::ui::words::{Tone, count, duration, percent, prose, status};
-use hooks_api::push::Subscription;
+use hooks_api::push::{MAX_COUNTED, Subscription};
 use hooks_api::{DeliveryState, SubscriptionState};
 use maud::{Markup, Render, html};
 use time::OffsetDateTime;
 
 /// Maximum number of rows in a table.
 const MAX_ROWS: usize = 50;
-/// [`Subscription::failed`] is counted up to this number.
-const MAX_COUNT: i64 = 1_000;
 
 /// A subscription with its status.
 #[derive(Debug)]
@@ -66,6 +64,7 @@ pub fn urgency(subscription: &Subscription) -> impl Ord {
 
 pub fn is_failing(subscription: &Subscription) -> bool {
     subscription.state == SubscriptionState::Active
+        && !subscription.source_paused
         && subscription.failing_since.is_some()
         && subscription.open > 0
 }
@@ -101,6 +100,7 @@ fn tone(subscription: &Subscription, workers: usize) -> Tone {
         {
             Tone::Bad
         }
+        _ if subscription.source_paused || subscription.matches_nothing() => Tone::Idle,
         SubscriptionState::Active if subscription.pending() == 0 => Tone::Good,
         SubscriptionState::Active if workers == 0 => Tone::Bad,
         SubscriptionState::Active => Tone::Busy,
@@ -147,7 +147,7 @@ impl StatusList {
                         td.num data-l="failed" {
                             @if row.subscription.failed > 0 {
                                 a.bad href=(row.deliveries(DeliveryState::Failed)) {
-                                    (count(row.subscription.failed, MAX_COUNT))
+                                    (count(row.subscription.failed, MAX_COUNTED))
                                 }
                             } @else {
                                 "0"
@@ -202,6 +202,7 @@ impl Row {
         let longest = subscription.lag.oldest_seconds;
         let has_due = metrics.due_seconds.is_some_and(|seconds| seconds > 0.0);
         let is_waiting = subscription.state == SubscriptionState::Active
+            && !subscription.source_paused
             && subscription.open > 0
             && (is_failing(subscription) || !has_due && metrics.in_flight == 0);
         let words = html! {
@@ -225,6 +226,9 @@ impl Row {
             @if subscription.failed > 0 {
                 a.button href=(self.deliveries(DeliveryState::Failed)) { "Review" }
             }
+            @if subscription.matches_nothing() && context.caller.is_admin() {
+                (button(context, &format!("{}/try#settings", self.path()), "Try the filter", "", None))
+            }
         };
         html! {
             ul.findings { (finding(self.tone, words, buttons)) }
@@ -235,10 +239,10 @@ impl Row {
                 a class=(if subscription.failed > 0 { "tile bad" } else { "tile" })
                     href=(self.deliveries(DeliveryState::Failed))
                 {
-                    b { (count(subscription.failed, MAX_COUNT)) } span { "Failed" }
+                    b { (count(subscription.failed, MAX_COUNTED)) } span { "Failed" }
                 }
                 div.tile { b { (longest.map_or("–".to_owned(), duration)) } span { "Longest wait" } }
-                (success_tile(metrics.succeeded, metrics.attempts))
+                (success_tile(metrics.delivered, metrics.tried))
                 div.tile {
                     b { (millis(metrics.median_ms)) }
                     span { "Median response" }
@@ -252,12 +256,12 @@ impl Row {
     }
 }
 
-/// The share of recent attempts that succeeded.
-pub fn success_tile(succeeded: i64, attempts: i64) -> Markup {
+/// The share of recent deliveries that have arrived, however many attempts they took.
+pub fn success_tile(delivered: i64, tried: i64) -> Markup {
     html! { div.tile {
-        b { (percent(succeeded, attempts)) }
+        b { (percent(delivered, tried)) }
         span { "Success rate" }
-        small { @if attempts == 0 { "no recent attempts" } @else { "of " (counted(attempts, "recent attempt")) } }
+        small { @if tried == 0 { "no recent attempts" } @else { "of " (counted(tried, "recent delivery")) } }
     } }
 }
 

@@ -102,7 +102,7 @@ fn recent_deliveries(rows: &[Delivery], titles: &Titles) -> Markup {
             tbody { @for row in rows { tr {
                 td.lead { (super::deliveries::link(row, titles)) }
                 td.wrap { (outcome::delivery_summary(row)) }
-                td.num data-l="attempts" { (row.attempts) }
+                td.num data-l="attempts" { (row.tries) }
                 td { (when(row.received_at)) }
             } } }
         } }
@@ -255,7 +255,9 @@ pub async fn try_filter(context: RequestContext) -> Result<Response, Error> {
     match Filter::try_from(entered.r#where.as_ref().unwrap_or(&all)) {
         Ok(filter) => {
             let preview = filter::preview(&context, &subscription.source, filter, DEFAULT_EVENTS).await?;
-            view(&context, &subscription, Some(&form), Ok(Some(preview))).await
+            // The button beside the status sends no settings.
+            let sent = form.raw("where").map(|_| &form);
+            view(&context, &subscription, sent, Ok(Some(preview))).await
         }
         Err(errors) => {
             let error = Error::invalid(errors.to_string());

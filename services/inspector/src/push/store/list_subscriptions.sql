@@ -19,7 +19,8 @@ select s.id, s.source,
     c.state, c.state_reason, c.state_by, c.state_at,
     c.cursor, coalesce(l.behind, 0) as behind, coalesce(l.open, 0) as open, coalesce(l.events, 0) as events,
     l.is_upper_bound is true as is_upper_bound, extract(epoch from clock_timestamp() - l.oldest_at)::float8 as oldest_seconds,
-    l.limited_by, c.consecutive_failures,
+    l.limited_by, c.consecutive_failures, c.unmatched,
+    s.source in (select name from hooks_relay.sources where paused) as source_paused,
     case when coalesce($1::text, $2::text) is not null or s.id in (select id from with_failed) then (
         select count(*) from (
             select from hooks_relay.deliveries d

@@ -1,6 +1,8 @@
 -- What determines when the deliveries $1 are sent: their subscriptions, and the deliveries before them.
 select d.id, d.lost_claims, d.unsent, d.unsent_reason, d.erased, clock_timestamp() as now, s.signing, s.ordered, r.window_size,
     s.rate, s.retry as schedule, c.state_reason, c.state_by, c.backoff_until, c.window_reason, r.in_flight, r.capacity,
+    coalesce(d.unsent_history, '[]') as unsent_history,
+    exists (select from hooks_relay.sources o where o.name = c.source and o.paused) as source_paused,
     (select count(*) from (select from hooks_relay.deliveries a
         where d.state = 'pending' and a.subscription_id = d.subscription_id and a.state in ('pending', 'processing')
             and (not s.ordered or a.sequence < d.sequence)

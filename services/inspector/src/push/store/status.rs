@@ -23,6 +23,9 @@ pub struct Activity {
     pub next_due: Option<OffsetDateTime>,
     /// Seconds since then by the database's clock; negative if the time has not come yet.
     pub due_seconds: Option<f64>,
+    /// The newest deliveries that were tried, and how many of them were delivered.
+    pub tried: i64,
+    pub delivered: i64,
     /// Attempts of the newest deliveries, and how many of them succeeded.
     pub attempts: i64,
     pub succeeded: i64,
@@ -48,15 +51,15 @@ pub async fn activity(
 /// The success rate comes from at most this many deliveries, which is enough for whole percents.
 const MAX_DELIVERIES: usize = 1_000;
 
-/// Recent attempts, and how many of them succeeded.
+/// Recent deliveries that were tried, and how many of them were delivered.
 #[derive(Debug, Clone, Copy, FromRow)]
 pub struct Success {
-    pub attempts: i64,
-    pub succeeded: i64,
+    pub tried: i64,
+    pub delivered: i64,
 }
 
-/// Counts the attempts since `since` of the newest deliveries. With `only`, these subscriptions get equal shares of the
-/// deliveries.
+/// Counts the newest deliveries, unless they finished before `since`. With `only`, these subscriptions get
+/// equal shares of them.
 pub async fn success(
     db: &Connection,
     only: Option<&[Subscription]>,

@@ -1,7 +1,7 @@
 -- The status of the subscriptions $1: running requests, free slots, when the oldest open delivery is due, and results
 -- of the attempts of the newest $2 deliveries of each. Both parts read only the ends of indexes.
 select r.subscription_id, r.in_flight, r.capacity, o.due as next_due,
-    extract(epoch from clock_timestamp() - o.due)::float8 as due_seconds,
+    extract(epoch from clock_timestamp() - o.due)::float8 as due_seconds, a.tried, a.delivered,
     a.attempts, a.succeeded, a.median_ms, a.p95_ms, b.id as blocked_by, b.sequence as blocked_by_sequence
 from unnest($1::text[]) as requested (id)
 -- With a plain join, PostgreSQL computes the view for all subscriptions.
@@ -26,14 +26,18 @@ cross join lateral (
     where d.subscription_id = requested.id and d.state in ('pending', 'processing')
 ) o
 cross join lateral (
-    select count(*) as attempts, count(*) filter (where a.outcome = 'succeeded') as succeeded,
+    select count(distinct newest.id) filter (where newest.is_tried) as tried,
+        count(distinct newest.id) filter (where newest.state = 'delivered') as delivered,
+        count(a.number) as attempts, count(*) filter (where a.outcome = 'succeeded') as succeeded,
         percentile_cont(0.5) within group (order by a.duration_ms)::float8 as median_ms,
         percentile_cont(0.95) within group (order by a.duration_ms)::float8 as p95_ms
     from (
-        select d.id from hooks_relay.deliveries d
+        select d.id, d.state,
+            d.state <> 'cancelled' and (d.completed_at is not null or d.attempts + d.unsent_total > 0) as is_tried
+        from hooks_relay.deliveries d
         where d.subscription_id = requested.id and d.source = r.source
         order by d.sequence desc
         limit $2::bigint
     ) newest
-    join hooks_relay.attempts a on a.delivery_id = newest.id
+    left join hooks_relay.attempts a on a.delivery_id = newest.id
 ) a

@@ -84,6 +84,7 @@ fn view(
         previous_secret_expires_at: overlap_end.map(Timestamp),
         overrides_managed,
         paused: configured.is_some_and(|source| source.paused),
+        rejecting: head.and_then(|head| head.rejecting.clone()).filter(|_| status == SourceStatus::Active),
         verifier: scheme.map(|scheme| scheme.verifier.clone()),
         checks: scheme.map(|scheme| scheme.what.clone()).unwrap_or_default(),
         body_protected: scheme.is_some_and(|scheme| scheme.body_protected),

@@ -8,8 +8,9 @@ use crate::ui::body;
 use crate::ui::fields::{copyable, paging as paging_links};
 use crate::ui::layout::{detail, finding, page, sentence};
 use crate::ui::list_controls::{choose, states};
+use crate::ui::phrases::counted;
 use crate::ui::words::{Tone, full, prose, sentence_case, size, when};
-use hooks_api::sources::RejectedRequest;
+use hooks_api::sources::{RejectedRequest, Rejections};
 use hooks_core::event::header;
 use hooks_verify::mask::MASK;
 use maud::{Markup, html};
@@ -31,6 +32,9 @@ pub async fn list(context: RequestContext) -> Result<Response, Error> {
             (states(&context)) (choose(&context, "/rejected", &["source"], "source", "Source", &sources))
         }
         (table(&context, source.as_deref(), &found, true))
+        @if !found.is_empty() {
+            p.hint { "These are samples: one per second and cause, and the newest 100 of each source." }
+        }
         (paging_links(&context, next.as_deref()))
     };
     Ok(page(&context, "Rejected requests", content))
@@ -227,7 +231,14 @@ fn body_card(rejection: &RejectedRequest, request: &Request) -> Markup {
     } }
 }
 
-/// A number of stored rejected requests. There may have been more than ingest stores.
-pub fn stored(count: i64) -> String {
-    if count >= MAX_STORED { format!("{MAX_STORED}+") } else { count.to_string() }
+/// How many requests a source has rejected in a period such as `hour`, and why. `lead` precedes it.
+pub fn summary(lead: Markup, recent: &Rejections, period: &str) -> Markup {
+    let words = html! {
+        (lead) (counted(recent.requests, "request")) " rejected in the last " (period) (recent.qualifier()) "."
+        @if let Some(reason) = &recent.reason { " " (sentence(reason)) }
+    };
+    let link = html! { @if let Some(id) = recent.newest_id {
+        a.button href=(format!("/sources/{}/rejected/{id}", encode(&recent.source))) { "See why" }
+    } };
+    finding(Tone::Warning, words, link)
 }

@@ -1,24 +1,23 @@
 //! Sources, with their listeners.
 
-use super::rejected::{self, stored};
+use super::rejected;
 use super::secret_form::{self, SecretOptions};
 use super::status::{self as source_status, previous_secret};
 use super::{add_source, guide, is_editable, removal, setup};
 use crate::http::error::Error;
 use crate::http::{RequestContext, Response, encode};
 use crate::sources::api::sources::{describe, open_renewal, visible, visible_listeners};
-use crate::sources::store::rejected::Recent;
 use crate::sources::store::sources::Captured;
 use crate::sources::{series, store};
 use crate::ui::fields::{button, copyable};
-use crate::ui::layout::{detail_with, finding, page_with, sentence};
+use crate::ui::layout::{detail_with, finding, page_with};
 use crate::ui::links::SOURCES;
 use crate::ui::period;
 use crate::ui::phrases::counted;
 use crate::ui::plot::{self, Unit};
 use crate::ui::words::{Tone, full, grouped, status, when};
 use hooks_api::overview::Period;
-use hooks_api::sources::{Listener, ManagedBy, Source, SourceDetail, SourceStatus};
+use hooks_api::sources::{Listener, ManagedBy, Rejections, Source, SourceDetail, SourceStatus};
 use hooks_core::config::SYSTEM_SOURCE;
 use maud::{Markup, html};
 use time::{Duration, OffsetDateTime};
@@ -37,7 +36,7 @@ pub fn provider(source: &Source) -> &str {
 }
 
 /// Rejected requests of the last day, by source. Only administrators may see them.
-async fn rejected_today(context: &RequestContext) -> Result<Vec<Recent>, Error> {
+async fn rejected_today(context: &RequestContext) -> Result<Vec<Rejections>, Error> {
     if !context.caller.is_admin() {
         return Ok(Vec::new());
     }
@@ -98,10 +97,10 @@ fn last_event(source: &Source) -> Markup {
     } }
 }
 
-fn rejected_count(rejected: &[Recent], source: &str) -> Markup {
+fn rejected_count(rejected: &[Rejections], source: &str) -> Markup {
     html! { @match rejected.iter().find(|recent| recent.source == source) {
         Some(recent) => a href=(format!("/rejected?source={}", encode(source))) {
-            (status(Tone::Warning, stored(recent.count)))
+            (status(Tone::Warning, grouped(recent.requests))) (recent.qualifier())
         },
         None => "0",
     } }
@@ -185,16 +184,19 @@ fn management(source: &Source) -> Markup {
 fn findings(
     context: &RequestContext,
     source: &Source,
-    today: Option<&Recent>,
+    today: Option<&Rejections>,
     handshake_until: Option<OffsetDateTime>,
 ) -> Markup {
-    let tone = if source.last_sequence > 0 { Tone::Good } else { Tone::Idle };
+    let tone = if source.last_sequence > 0 && source.rejecting.is_none() { Tone::Good } else { Tone::Idle };
     html! { ul.findings {
         @if let Some((tone, words)) = source_status::problem(source) {
             (finding(tone, words, source_status::remedies(context, source)))
         }
         @if source.status == SourceStatus::Deleted { (removal::deleted_finding(context, source)) }
         @else if let Some(until) = handshake_until { (first_handshake(context, &source.name, until)) }
+        @if let Some(verdict) = &source.rejecting {
+            (finding(Tone::Warning, html! { "Rejecting: " (verdict.replace('_', " ")) "." }, html! {}))
+        }
         @if source.paused {
             (finding(
                 Tone::Idle,
@@ -213,21 +215,7 @@ fn findings(
             },
             html! {},
         ))
-        @if let Some(recent) = today {
-            (finding(
-                Tone::Warning,
-                html! {
-                    (stored(recent.count))
-                    @if recent.count == 1 { " request" }
-                    @else { " requests" }
-                    " rejected in the last 24 hours. "
-                    @if let Some(reason) = &recent.reason { (sentence(reason)) }
-                },
-                html! { a.button href=(format!("/sources/{}/rejected/{}", encode(&source.name), recent.id)) {
-                    "See why"
-                } },
-            ))
-        }
+        @if let Some(recent) = today { (rejected::summary(html! {}, recent, "24 hours")) }
     } }
 }
 

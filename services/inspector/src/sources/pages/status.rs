@@ -64,6 +64,9 @@ pub fn attention_list(context: &RequestContext, sources: &[Source]) -> Markup {
 
 /// The status for a cell of a table.
 pub fn short(source: &Source) -> Markup {
+    if let Some(verdict) = &source.rejecting {
+        return status(Tone::Warning, format!("Rejecting: {}", verdict.replace('_', " ")));
+    }
     match (source.status, source.managed_by) {
         (SourceStatus::Active, _) if source.paused => status(Tone::Idle, "Paused"),
         (SourceStatus::Active, _) => status(Tone::Good, "Active"),

@@ -1,6 +1,6 @@
 //! Rejected requests. Ingest masks credentials before it stores them.
 
-use hooks_api::sources::RejectedRequest;
+use hooks_api::sources::{RejectedRequest, Rejections};
 use hooks_core::db::{Connection, FromRow, StoreError};
 use hooks_core::event::{Header, decode_headers};
 use time::OffsetDateTime;
@@ -13,12 +13,7 @@ hooks_core::statements! {
          where ($1::text is null or source = $1) and ($2::bigint is null or id < $2)
          order by id desc
          limit 100";
-    /// For each source with rejected requests since $1: how many are stored, and the newest one.
-    RECENT =
-        "select distinct on (source) source, id, reasons[1] as reason, count(*) over (partition by source) as count
-         from hooks_relay.rejected_requests
-         where at >= $1
-         order by source, id desc";
+    RECENT = include_str!("rejected_recent.sql");
     /// The rejected request $2 of source $1, or the newest one if $2 is null.
     SHOW =
         "select id, source, at, verdict, status, certain, reasons, method, target, headers,
@@ -49,19 +44,8 @@ pub async fn list(
     Ok(db.list(LIST, &[&source, &before]).await?)
 }
 
-/// The recent rejected requests of a source.
-#[derive(Debug, FromRow)]
-pub struct Recent {
-    pub source: String,
-    /// At most [`MAX_STORED`].
-    pub count: i64,
-    /// The newest one, and the first explanation of it.
-    pub id: i64,
-    pub reason: Option<String>,
-}
-
 /// The sources with rejected requests since then.
-pub async fn recent(db: &Connection, since: OffsetDateTime) -> Result<Vec<Recent>, StoreError> {
+pub async fn recent(db: &Connection, since: OffsetDateTime) -> Result<Vec<Rejections>, StoreError> {
     Ok(db.list(RECENT, &[&since]).await?)
 }
 

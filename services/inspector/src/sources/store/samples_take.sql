@@ -18,9 +18,9 @@ with taken (series, subject, value) as (
     select 'listeners', source, count(*) from hooks_relay.listeners
     where seen_at > now() - interval '20 seconds' group by source
     union all
-    select 'rejected', source, count(*) from hooks_relay.rejected_requests
-    where at >= date_trunc('minute', now()) - interval '1 minute' and at < date_trunc('minute', now())
-    group by source
+    select 'rejected', source, earlier.requests - coalesce(later.requests, 0)
+    from hooks_relay.rejections_since(now() - interval '1 minute') earlier
+    left join hooks_relay.rejections_since(now()) later using (source)
     union all
     select 'alive', service, count(*) filter (where seen_at > now() - interval '30 seconds')
     from hooks_relay.service_instances group by service

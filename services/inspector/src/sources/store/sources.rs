@@ -49,6 +49,7 @@ pub struct Head {
     pub received_at: Option<OffsetDateTime>,
     pub listeners: i64,
     pub subscriptions: i64,
+    pub rejecting: Option<String>,
 }
 
 pub async fn heads(db: &Connection) -> Result<Vec<Head>, StoreError> {

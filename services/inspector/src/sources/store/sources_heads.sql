@@ -3,8 +3,9 @@
 select h.source, h.last_sequence as sequence, hooks_relay.count_events(h.source, 0, h.last_sequence) as events,
     coalesce(upper(hooks_relay.used_sequences(h.source, 0, h.last_sequence)) - 1, 0) as newest,
     nullif(h.last_received_at, 'epoch') as received_at,
-    coalesce(l.total, 0) as listeners, coalesce(s.total, 0) as subscriptions
+    coalesce(l.total, 0) as listeners, coalesce(s.total, 0) as subscriptions, r.last_reason as rejecting
 from hooks_relay.source_heads h
+left join hooks_relay.rejecting_sources r on r.source = h.source
 left join (
     select source, count(*) as total from hooks_relay.listeners
     where seen_at > now() - interval '20 seconds' group by source) l on l.source = h.source

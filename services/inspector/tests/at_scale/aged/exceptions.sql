@@ -14,8 +14,6 @@ create view fixture.loops (pattern, calls) as select e.* from fixture.size, late
     -- A search that finds nothing reads up to 30 days, and the small database may have only four.
     ('inspector/(events::RANGES|index::INDEXED)', 1000),
     ('inspector/index::READ', 2000),
-    -- `doctor` requests the rejected requests of each source.
-    ('inspector/(rejected::LIST|tokens::(FIND|NOTE_USE|RIGHTS))', sources),
     -- Maintenance checks whether each partition is empty, and whether push still needs each thousand expired events.
     ('push-worker/statements::SOURCES_OF_DAY', days),
     ('push-worker/statements::FIND_EXPIRED', waiting / 1000)

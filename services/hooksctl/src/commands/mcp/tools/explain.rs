@@ -71,7 +71,7 @@ fn delivery(delivery: &Delivery) -> Value {
         "event": format!("{}/{}", delivery.source, delivery.sequence),
         "subscription": delivery.subscription_name,
         "state": delivery.state,
-        "attempts": delivery.attempts,
+        "attempts": delivery.tries,
         "last_status": delivery.last_status,
         "last_outcome": delivery.last_outcome,
         "untrusted": {"last_error": delivery.last_error.as_deref().map(short)},
