@@ -11,6 +11,7 @@ use anyhow::{Result, anyhow, ensure};
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use hooks_api::subscribe::EventQuery;
 use hooks_core::event::header;
+use hooks_filter::EventSearch;
 use rmcp::schemars::{self, JsonSchema};
 use serde::Deserialize;
 use serde_json::{Value, json};
