@@ -144,6 +144,8 @@ create table hooks_relay.deliveries (
     replayed bool not null default false,
     -- An administrator has replayed the event to a subscription of another source.
     from_other_source bool not null default false,
+    -- The `filter_id` of the subscription's filter that the event has matched. Null if there was none, or it was ignored.
+    matched_filter_id uuid,
     failure text check (failure in ('exhausted', 'gone', 'expired', 'lost_claims')),
     created_at timestamptz not null default now(),
     completed_at timestamptz,

@@ -226,8 +226,8 @@ create or replace function hooks_relay.new_delivery_id() returns text language s
 $$;
 
 -- Counts a duplicate of an event. `provider` is set for providers that never retry by themselves. A late duplicate is
--- then a user's request: the event goes again to connected listeners and to every subscription whose filter it had
--- matched, and the result is true. Anyone can resend a captured request, so this happens not within ten seconds of the
+-- then a user's request: the event goes again to connected listeners and to every subscription whose current filter
+-- it has matched, and the result is true. Anyone can resend a captured request, so this happens not within ten seconds of the
 -- event, and at most once a minute and ten times a day. Locks cursors, deliveries and `replay_head`, in that order.
 -- The duplicate of an erased event is only counted.
 create or replace function hooks_relay.record_duplicate(source_name text, event_sequence bigint, provider text) returns bool
@@ -289,7 +289,8 @@ begin
     where c.source = source_name and c.state <> 'deleted'
         and (c.filter_id is null and c.cursor >= event_sequence or exists (
             select from hooks_relay.deliveries m
-            where m.subscription_id = c.subscription_id and m.source = source_name and m.sequence = event_sequence))
+            where m.subscription_id = c.subscription_id and m.source = source_name and m.sequence = event_sequence
+                and (c.filter_id is null or m.matched_filter_id = c.filter_id)))
     order by c.subscription_id
     on conflict (subscription_id, source, sequence) do update
     set state = 'pending', cycle_attempts = case when d.state = 'pending' then d.cycle_attempts else 0 end,

@@ -174,7 +174,6 @@ fn push_pages() -> Vec<Route> {
         route!(Post "/push/{id}/resume" Admin pages::subscriptions::resume),
         route!(Post "/push/{id}/test" Admin pages::subscriptions::test),
         route!(Get "/push/{id}/tests/{test}" Admin pages::subscriptions::show_test),
-        route!(Post "/push/{id}/send-backlog" Admin pages::subscriptions::send_backlog),
         route!(Post "/push/{id}/rotate-secret" Admin pages::subscriptions::rotate),
         route!(Post "/push/{id}/delete" Admin pages::subscriptions::delete),
     ]

@@ -265,7 +265,7 @@ pub struct Duplicates {
     pub redelivered_at: Vec<Timestamp>,
 }
 
-/// Who receives the event again. At least one of the members is required.
+/// Who receives the event again. `listeners` or `push` is required.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ReplayTargets {
@@ -275,6 +275,12 @@ pub struct ReplayTargets {
     #[serde(default, skip_serializing_if = "PushTargets::is_none")]
     #[schema(inline)]
     pub push: PushTargets,
+    /// Send it even if a subscription's filter excludes it. `push` must be a list of ids. The audit log records it.
+    #[serde(default)]
+    pub ignore_filter: bool,
+    /// Apply the filters and send nothing.
+    #[serde(default)]
+    pub dry_run: bool,
 }
 
 /// The push subscriptions that receive the event.
@@ -331,7 +337,7 @@ impl PartialSchema for PushTargets {
 
 impl ToSchema for PushTargets {}
 
-/// The result of a replay.
+/// What a replay did, or would do.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct ReplayResult {
     /// Whether it was sent to listeners.
@@ -343,4 +349,20 @@ pub struct ReplayResult {
     pub in_flight: Vec<SubscriptionId>,
     /// Ids of subscriptions that were skipped, because their filter excludes the event.
     pub filtered_out: Vec<SubscriptionId>,
+    /// Ids of the subscriptions that get the event. With `dry_run`, this includes those that are sending it now.
+    pub recipients: Vec<SubscriptionId>,
+    /// Whether a recipient gets it only because of `ignore_filter`.
+    pub ignored_filter: bool,
+}
+
+impl ReplayResult {
+    /// Whether anybody gets the event.
+    pub fn is_sent(&self) -> bool {
+        self.listeners || !self.recipients.is_empty()
+    }
+
+    /// Whether filters are the only reason why nobody gets the event.
+    pub fn is_filtered_out(&self) -> bool {
+        !self.is_sent() && self.in_flight.is_empty() && !self.filtered_out.is_empty()
+    }
 }

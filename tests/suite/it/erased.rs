@@ -30,7 +30,7 @@ async fn replay_rejects_one_erased_event_and_passes_over_it_in_a_range() {
     for (target, path) in [(["--to", &url], "/direct"), (["--subscription", "shop"], "/shop")] {
         let one = relay.ctl_with(&[&["replay", "door/2"], &target[..]].concat(), &[]).await;
         assert!(one.code() == 3 && one.stderr.contains("event door/2 was erased"), "{one:?}");
-        relay.ctl(&[&["replay", "door/1..4"], &target[..]].concat()).await;
+        relay.ctl(&[&["replay", "-y", "door/1..4"], &target[..]].concat()).await;
         assert_eq!(bodies(&relay, path, 2).await, "1 4");
     }
     let verified = relay.ctl_on_database(&["verify", "--source", "door"]).await.expect_success();

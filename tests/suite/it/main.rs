@@ -40,4 +40,5 @@ mod same_request;
 mod small;
 mod store_problems;
 mod strangers;
+mod tenants;
 mod traces;

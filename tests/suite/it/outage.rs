@@ -227,7 +227,13 @@ async fn one_command_a_new_url_and_a_resume_each_send_the_backlog() {
     let shown = relay.ctl(&["push", "show", "shop"]).await.stdout;
     assert!(shown.contains("responds with 500 Internal Server Error"), "{shown}");
     let advice = shown.lines().find_map(|line| line.split_once("hooksctl ")).expect("a command").1;
-    assert!(relay.ctl(&advice.split(' ').collect::<Vec<_>>()).await.stderr.contains("7 pending deliveries"));
+    assert!(
+        relay
+            .ctl(&advice.split(' ').chain(["--yes"]).collect::<Vec<_>>())
+            .await
+            .stderr
+            .contains("7 pending deliveries")
+    );
     relay.wait_for(cycles, "14 7").await;
     relay.ctl(&["push", "pause", "shop"]).await;
     let paused = relay.ctl_with(&["deliveries", "retry", "--subscription", "shop"], &[]).await;

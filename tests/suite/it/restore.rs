@@ -60,7 +60,7 @@ async fn numbers_keep_rising_when_one_backup_is_restored_twice() {
     relay.ctl(&["push", "resume", "shop"]).await;
     relay.wait_for("select count(*) from deliveries where state = 'delivered'", "2").await;
     let across_the_gaps = format!("old/1..{}", seen[0]);
-    relay.ctl(&["replay", &across_the_gaps, "--subscription", "shop"]).await;
+    relay.ctl(&["replay", "-y", &across_the_gaps, "--subscription", "shop"]).await;
     relay.receiver.wait_for(4, TIMEOUT).await;
     relay.db.execute("select raise_heads(true)", &[]).await;
     let sources = relay.get(ADMIN, "/api/sources").await.json();

@@ -127,7 +127,7 @@ async fn masked_key_is_not_sent_and_is_reported_once() {
     }
     let replay = async |path: &str, more: &[&str]| {
         let url = relay.receiver.url(path);
-        let args = [&["replay", "door", "1..2", "--to", &url], more].concat();
+        let args = [&["replay", "-y", "door", "1..2", "--to", &url], more].concat();
         let env = [("HOOKS_TOKEN", &*token), ("X_API_KEY", "local-key")];
         relay.ctl_with(&args, &env).await.expect_success().stderr
     };

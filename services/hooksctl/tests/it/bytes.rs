@@ -26,7 +26,7 @@ async fn forward_and_replay_change_no_byte() {
     let forwarded = receiver.wait_for(all.len(), TIMEOUT).await;
     compare(&all, &forwarded);
     let range = format!("1..{}", all.len());
-    relay.run(&["replay", "demo", &range, "--to", &receiver.url("/replay")]).await.expect_success();
+    relay.run(&["replay", "-y", "demo", &range, "--to", &receiver.url("/replay")]).await.expect_success();
     let replayed = receiver.requests_to("/replay");
     compare(&all, &replayed);
     assert!(replayed.iter().all(|request| request.header("x-hooks-replay") == Some("1")));

@@ -278,9 +278,10 @@ Content-Length: 33
     .await;
     receiver.respond("/hook", Script::redirect("/elsewhere"));
     assert_shows(
-        relay.ctl(&["replay", "demo/1..2", "--to", &to]),
+        relay.ctl(&["replay", "-y", "demo/1..2", "--to", &to]),
         1,
         "
+2 events of demo
 hh:mm:ss  demo/1  order.paid      ✕ 302     N ms   redirects to /elsewhere
           forward does not follow redirects: give the final URL with --to
 hh:mm:ss  demo/2  a.very.long.type.that.nobody.wo…  ✕ 302     N ms   redirects …

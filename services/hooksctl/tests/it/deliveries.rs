@@ -102,14 +102,15 @@ async fn relay_replays_events_to_listeners_and_subscriptions() {
     assert_says(&both, 2, &["cannot be used with"]);
     let missing = context.run(&["replay", "demo/99", "--subscription", "all"]).await;
     assert_says(&missing, 3, &["no event demo/99"]);
-    let many = context.run(&["replay", "demo/1..9999", "--listeners"]).await;
+    let many = context.run(&["replay", "-y", "demo/1..9999", "--listeners"]).await;
     assert_says(&many, 2, &["more than 1000 events"]);
     // Some of the numbers do not exist.
     context.relay.store("two", b"{\"n\":2}").await;
     context.wait_for("a", "delivered", 2, 1).await;
-    let all = context.run(&["replay", "demo", "--last", "1h", "--subscription", "a"]).await.expect_success();
+    let all =
+        context.run(&["replay", "-y", "demo", "--last", "1h", "--subscription", "a"]).await.expect_success();
     assert_eq!(all.stdout.lines().count(), 2, "{all:?}");
-    let range = context.run(&["replay", "demo/2..9", "--listeners", "--json"]).await.expect_success();
+    let range = context.run(&["replay", "-y", "demo/2..9", "--listeners", "--json"]).await.expect_success();
     assert_eq!(range.stdout.lines().count(), 1, "{range:?}");
     context.wait_for("a", "delivered", 2, 2).await;
 }

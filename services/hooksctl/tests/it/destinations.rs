@@ -159,7 +159,7 @@ async fn replay_sends_only_the_output_of_a_script() {
     store_three(&relay).await;
     let (script, to) = (file(&relay, "a.js", SCRIPT), receiver.url("/hook"));
     let replay = async |events: &str, more: &[&str]| {
-        let args = [&["replay", events, "--to", &to, "--transform", &script], more].concat();
+        let args = [&["replay", "-y", events, "--to", &to, "--transform", &script], more].concat();
         relay.run_with(&args, &[("KEY", "hunter2")]).await
     };
     let options = ["--preserve-path", "--header", "X-A: hunter1", "--header", "X-B: env:KEY"];

@@ -80,7 +80,7 @@ async fn tail_list_and_replay_use_matching_events() {
     assert!(list.stdout.contains("id-10") && list.stdout.contains("id-11"), "{}", list.stdout);
     assert_eq!(list.stdout.matches("demo/").count(), 2);
     let to = receiver.url("/hook");
-    let replay = ["replay", "demo/1..3", "--to", &to, "--where"];
+    let replay = ["replay", "-y", "demo/1..3", "--to", &to, "--where"];
     relay.run(&[&replay[..], &["amount>=10"]].concat()).await.expect_success();
     assert_eq!(amounts(&receiver), ["10"]);
     let none = relay.run(&[&replay[..], &["amount>=99"]].concat()).await;
@@ -97,7 +97,7 @@ async fn relay_replays_matching_events() {
     store(&context.relay, &[1, 10, 2]).await;
     let large = format!("{{\"text\":\"{}\",\"amount\":11}}", "x".repeat(1_100_000));
     context.relay.store("large", large.as_bytes()).await;
-    let replay = ["replay", "demo/1..9", "--listeners", "--where", "amount>=10"];
+    let replay = ["replay", "-y", "demo/1..9", "--listeners", "--where", "amount>=10"];
     let sent = context.json(&replay).await;
     assert_eq!(sent.len(), 2, "{sent:?}");
     let requests = "select array_agg(sequence order by number) from replay_requests";

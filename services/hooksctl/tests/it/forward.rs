@@ -296,7 +296,7 @@ async fn suggested_command_delivers_skipped_events_to_a_strict_receiver() {
 
     let command = &line[line.find("hooksctl").expect("a command")..];
     assert!(command.starts_with("hooksctl replay demo/1..2,4 --to http://"), "{command}");
-    let words: Vec<&str> = command.split(' ').skip(1).collect();
+    let words: Vec<&str> = command.split(' ').skip(1).chain(["--yes"]).collect();
     relay.run(&words).await.expect_success();
     assert_eq!(bodies(&receiver), ["3", "5", "1", "2", "4"]);
 }

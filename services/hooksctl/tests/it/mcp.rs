@@ -179,8 +179,12 @@ async fn each_kind_of_replay_needs_its_option() {
     agent.assert_fails("replay_event", direct, "--to").await;
     agent.assert_fails("replay_event", json!({"event": "demo/1", "subscription": "all"}), "not `all`").await;
     assert_eq!(receiver.requests().len(), 1);
-    let replayed = agent.call("replay_event", queued).await;
+    let replayed = agent.call("replay_event", queued.clone()).await;
     assert_eq!(replayed["delivery"], context.wait_for("app", "delivered", 1, 2).await[0]);
+    context.run(&["push", "update", "app", "--where", "tenant=acme"]).await.expect_success();
+    agent.assert_fails("replay_event", queued, "excludes this event").await;
+    let forced = json!({"event": "demo/1", "subscription": "app", "ignore_filter": true});
+    agent.assert_fails("replay_event", forced, "ignore_filter").await;
 }
 
 #[tokio::test]

@@ -24,7 +24,7 @@ async fn events_are_selected_by_number_range_time_and_provider_id() {
     let to = receiver.url("/hook");
     let replay = async |which: &[&str]| {
         receiver.clear();
-        let args = [&["replay", "demo"][..], which, &["--to", &to]].concat();
+        let args = [&["replay", "-y", "demo"][..], which, &["--to", &to]].concat();
         relay.run(&args).await.expect_success();
         bodies(&receiver)
     };
@@ -35,14 +35,15 @@ async fn events_are_selected_by_number_range_time_and_provider_id() {
     assert_eq!(replay(&["--last", "1h"]).await, ["1", "2", "3", "4", "5"]);
     assert_eq!(replay(&["--provider-id", "id-2"]).await, ["2"]);
     receiver.clear();
-    relay.run(&["replay", "demo/2..3", "--to", &to]).await.expect_success();
+    relay.run(&["replay", "-y", "demo/2..3", "--to", &to]).await.expect_success();
     assert_eq!(bodies(&receiver), ["2", "3"]);
 }
 
 #[tokio::test]
 async fn long_range_is_fetched_page_by_page() {
     let (relay, receiver) = with_old_events(120).await;
-    let output = relay.run(&["replay", "demo", "1..120", "--to", &receiver.url("/hook"), "--json"]).await;
+    let output =
+        relay.run(&["replay", "-y", "demo", "1..120", "--to", &receiver.url("/hook"), "--json"]).await;
     let output = output.expect_success();
     assert_eq!(output.stdout.lines().count(), 120);
     let expected: Vec<String> = (1..=120).map(|n| n.to_string()).collect();
@@ -55,8 +56,12 @@ async fn missing_events_exit_with_3() {
     let (relay, receiver) = with_old_events(1).await;
     let to = receiver.url("/hook");
     assert_says(&relay.run(&["replay", "demo", "9", "--to", &to]).await, 3, &["no event demo/9"]);
-    assert_says(&relay.run(&["replay", "demo", "7..9", "--to", &to]).await, 3, &["no events demo/7..9"]);
-    let output = relay.run(&["replay", "demo", "--provider-id", "gone", "--to", &to]).await;
+    assert_says(
+        &relay.run(&["replay", "-y", "demo", "7..9", "--to", &to]).await,
+        3,
+        &["no events demo/7..9"],
+    );
+    let output = relay.run(&["replay", "-y", "demo", "--provider-id", "gone", "--to", &to]).await;
     assert_says(&output, 3, &["provider's id gone"]);
     assert_says(&relay.run(&["replay", "nosuch", "1", "--to", &to]).await, 3, &["nosuch"]);
     assert!(receiver.requests().is_empty());
@@ -67,11 +72,12 @@ async fn rejected_events_are_listed_and_the_rest_is_sent() {
     let (relay, receiver) = with_old_events(3).await;
     receiver.respond_with("/hook", |request| Script::status(if request.body == b"2" { 422 } else { 200 }));
     let to = receiver.url("/hook");
-    let output = relay.run(&["replay", "demo", "1..3", "--to", &to, "--max-attempts", "2"]).await;
+    let output = relay.run(&["replay", "-y", "demo", "1..3", "--to", &to, "--max-attempts", "2"]).await;
     assert_says(&output, 1, &["2 delivered, not accepted: demo/2", "replay demo/2 --to"]);
     assert_eq!(bodies(&receiver), ["1", "2", "3"]);
-    let output =
-        relay.run(&["replay", "demo", "1..3", "--to", &to, "--max-attempts", "1", "--exit-on-error"]).await;
+    let output = relay
+        .run(&["replay", "-y", "demo", "1..3", "--to", &to, "--max-attempts", "1", "--exit-on-error"])
+        .await;
     assert_says(&output, 1, &["demo/2 was not accepted", "replay demo/2..3 --to"]);
 }
 
@@ -79,6 +85,6 @@ async fn rejected_events_are_listed_and_the_rest_is_sent() {
 async fn unreachable_target_stops_replay_and_the_rest_is_listed() {
     let (relay, _receiver) = with_old_events(3).await;
     let to = format!("http://127.0.0.1:{}/hook", port::free());
-    let output = relay.run(&["replay", "demo", "1..3", "--to", &to, "--max-attempts", "2"]).await;
+    let output = relay.run(&["replay", "-y", "demo", "1..3", "--to", &to, "--max-attempts", "2"]).await;
     assert_says(&output, 5, &["nothing is listening on port", "replay demo/1..3 --to"]);
 }

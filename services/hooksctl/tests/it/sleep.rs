@@ -46,7 +46,7 @@ async fn dead_connection_is_detected_and_skipped_events_are_reported() {
     assert_eq!(bodies, [&b"seen"[..], b"fresh"]);
 
     // The suggested command delivers the skipped events.
-    relay.run(&["replay", "demo/2..3", "--to", &to]).await.expect_success();
+    relay.run(&["replay", "-y", "demo/2..3", "--to", &to]).await.expect_success();
     let bodies: Vec<_> = receiver.requests().into_iter().map(|request| request.body).skip(2).collect();
     assert_eq!(bodies, [&b"missed 1"[..], b"missed 2"]);
 }

@@ -157,8 +157,11 @@ fn phrase(event: &AuditEvent, rejected: bool) -> String {
         "delivery.cancel_many" => return format!("cancelled {} to", counted(event.affected, "delivery")),
         "event.replay" => {
             let number = event.metadata.as_ref().and_then(|details| details.get("sequence")?.as_i64());
+            let ignored =
+                event.metadata.as_ref().and_then(|details| details.get("ignored_filter")?.as_bool());
+            let how = if ignored == Some(true) { ", ignoring the filter," } else { "" };
             return format!(
-                "replayed {}/{} to",
+                "replayed {}/{}{how} to",
                 detail(event, "source").unwrap_or("an event"),
                 number.unwrap_or_default()
             );

@@ -26,6 +26,9 @@ pub async fn replay(
     if !targets.listeners && targets.push == PushTargets::None {
         return Err(Error::invalid("no target given: set `listeners`, `push`, or both"));
     }
+    if targets.ignore_filter && !matches!(targets.push, PushTargets::Only(_)) {
+        return Err(Error::invalid("to ignore a filter, name the subscription that receives the event"));
+    }
     let db = context.connection().await?;
     Ok(replay_event(&db, &context.actor(), source, sequence, targets).await?)
 }

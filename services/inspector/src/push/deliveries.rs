@@ -1,6 +1,7 @@
 //! Replays and cancels deliveries, one by one or in bulk.
 
 use super::error::OperatorError;
+use super::recipients::Recipient;
 use super::store::deliveries::Period;
 use super::store::statements::*;
 use super::transaction::{lock, lock_live};
@@ -10,6 +11,7 @@ use hooks_core::day::Day;
 use hooks_core::db::{Connection, FromRow, Sql, notify_once, transaction};
 use serde_json::json;
 use std::collections::BTreeMap;
+use std::time::{Duration, Instant};
 use time::OffsetDateTime;
 use tokio_postgres::Row;
 use tokio_postgres::types::ToSql;
@@ -18,6 +20,8 @@ pub use crate::push::delivery_detail::{show, show_all};
 
 /// Deliveries per transaction of a bulk action.
 const BATCH: i64 = 1_000;
+/// How long a plan applies changed filters to events. A user waits for it.
+const CHECK_TIME: Duration = Duration::from_secs(3);
 
 /// Selects deliveries. They must match all conditions.
 #[derive(Debug, Clone, Default, PartialEq)]
@@ -41,12 +45,15 @@ pub struct Plan {
     pub count: i64,
     /// How many of them are pending. The others have failed.
     pub pending: i64,
+    /// How many the subscription's current filter excludes, and how many more it may exclude.
+    pub excluded: i64,
+    pub unchecked: i64,
     /// When the oldest of the events was received.
     pub oldest: Option<OffsetDateTime>,
     pub newest: Option<OffsetDateTime>,
 }
 
-/// Makes a failed or pending delivery due now and ends a pause of the window. A failed delivery begins a new
+/// Makes a failed or pending delivery due now and ends a pause of the window. The delivery begins a new
 /// retry cycle; its earlier attempts stay in the history.
 ///
 /// # Errors
@@ -83,12 +90,25 @@ pub async fn retry(db: &Connection, actor: &Actor, id: &DeliveryId) -> Result<()
 
 /// Counts what [`retry_where`] would replay. The count includes deliveries whose event is gone; the replay skips them.
 pub async fn plan_retry(db: &Connection, filter: &Filter) -> Result<Plan, OperatorError> {
-    let mut plan = Plan::default();
+    let (mut plan, began) = (Plan::default(), Instant::now());
     for row in plan_rows(db, filter).await? {
         plan.add(row.get("count"), row.get("oldest"));
         plan.add(0, row.get("newest"));
         plan.pending +=
             if row.get::<_, DeliveryState>("state") == DeliveryState::Pending { row.get("count") } else { 0 };
+        plan.unchecked += row.get::<_, i64>("unchecked");
+        let (sources, sequences): (Vec<String>, Vec<i64>) = (row.get("sources"), row.get("sequences"));
+        if sources.is_empty() {
+            continue;
+        }
+        let recipient = Recipient::find(db, &row.get("subscription_id")).await?;
+        for (source, sequence) in sources.iter().zip(sequences) {
+            if began.elapsed() > CHECK_TIME {
+                break;
+            }
+            plan.excluded += i64::from(!recipient.matches(db, source, sequence).await?);
+            plan.unchecked -= 1;
+        }
     }
     Ok(plan)
 }
@@ -121,8 +141,8 @@ pub async fn retry_where(db: &Connection, actor: &Actor, filter: &Filter) -> Res
     Ok(done)
 }
 
-/// Makes the waiting deliveries of the filter's subscription due, for an attempt that does not count against their
-/// schedule. Lists them first, so that none is sent twice if it fails again meanwhile.
+/// Makes the waiting deliveries of the filter's subscription due, each with a new cycle.
+/// Lists them first, so that none is sent twice if it fails again meanwhile.
 async fn send_now(
     db: &Connection,
     actor: &Actor,

@@ -1,23 +1,19 @@
 //! Replays a stored event of any age to push subscriptions and to connected listeners.
 
 use super::error::OperatorError;
-use super::filter::exclusions;
+use super::recipients::{self, Recipient};
 use super::store::statements::*;
-use super::subscriptions;
 use super::transaction::lock_live;
-use crate::event_log::store::events;
 use hooks_api::events::{PushTargets, ReplayResult, ReplayTargets};
-use hooks_api::push::Subscription;
-use hooks_api::{DeliveryId, SubscriptionId};
+use hooks_api::{DeliveryId, FieldError};
 use hooks_core::audit::{Actor, Entry, record};
 use hooks_core::db::{Connection, notify_once, transaction};
 use hooks_core::event_days::day_containing;
 use hooks_core::ids;
 use serde_json::json;
-use std::collections::HashMap;
 use time::OffsetDateTime;
 
-/// Replays an event.
+/// Replays an event. Every replay to a subscription passes its filter here.
 ///
 /// # Errors
 /// [`OperatorError::InFlight`] if the only subscription is already sending it. Of several, such ones are skipped.
@@ -30,20 +26,38 @@ pub async fn replay_event(
     targets: &ReplayTargets,
 ) -> Result<ReplayResult, OperatorError> {
     let received_at = find(db, source, sequence).await?;
-    let (ids, filtered_out) = match &targets.push {
-        PushTargets::None => (Vec::new(), Vec::new()),
-        PushTargets::All => matching(db, source, sequence).await?,
-        PushTargets::Only(ids) => (ids.clone(), Vec::new()),
-    };
-    let mut replayed = ReplayResult { listeners: targets.listeners, filtered_out, ..ReplayResult::default() };
-    for id in &ids {
-        match push_found(db, actor, id, (source, sequence, received_at)).await {
-            Ok(delivery) => replayed.deliveries.push(delivery),
-            Err(OperatorError::InFlight) if ids.len() > 1 => replayed.in_flight.push(id.clone()),
-            Err(error) => return Err(error),
+    let mut all = Vec::new();
+    match &targets.push {
+        PushTargets::None => {}
+        PushTargets::All => all = Recipient::all(db, source).await?,
+        PushTargets::Only(ids) => {
+            for id in ids {
+                all.push(Recipient::find(db, id).await?);
+            }
         }
     }
-    if targets.listeners {
+    let matches = recipients::matches(db, &all, source, sequence).await?;
+    let mut replayed = ReplayResult { listeners: targets.listeners, ..ReplayResult::default() };
+    for (recipient, is_match) in all.iter().zip(matches) {
+        let id = recipient.id.clone();
+        if !is_match && !targets.ignore_filter {
+            replayed.filtered_out.push(id);
+            continue;
+        }
+        if !targets.dry_run {
+            match queue(db, actor, recipient, is_match, (source, sequence, received_at)).await {
+                Ok(delivery) => replayed.deliveries.push(delivery),
+                Err(OperatorError::InFlight) if all.len() > 1 => {
+                    replayed.in_flight.push(id);
+                    continue;
+                }
+                Err(error) => return Err(error),
+            }
+        }
+        replayed.recipients.push(id);
+        replayed.ignored_filter |= !is_match;
+    }
+    if targets.listeners && !targets.dry_run {
         to_listeners(db, actor, source, sequence, received_at).await?;
         notify_once(db, "!replay").await;
     }
@@ -53,41 +67,29 @@ pub async fn replay_event(
     Ok(replayed)
 }
 
-/// The ids of the subscriptions whose filter matches the event, and of all others.
-async fn matching(
-    db: &Connection,
-    source: &str,
-    sequence: i64,
-) -> Result<(Vec<SubscriptionId>, Vec<SubscriptionId>), OperatorError> {
-    let all = subscriptions::list(db, Some(source)).await?;
-    let mut excluded = HashMap::new();
-    if all.iter().any(|subscription| subscription.settings.r#where.is_some())
-        && let Some((event, _)) = events::show(db, source, sequence, i64::MAX).await?
-    {
-        excluded = exclusions(event, &all).await;
-    }
-    let (others, matching): (Vec<_>, Vec<_>) =
-        all.into_iter().partition(|subscription| excluded.contains_key(&subscription.id));
-    let ids = |all: Vec<Subscription>| all.into_iter().map(|subscription| subscription.id).collect();
-    Ok((ids(matching), ids(others)))
-}
-
 /// Queues an event for a subscription. Returns the id of the delivery.
-async fn push_found(
+async fn queue(
     db: &Connection,
     actor: &Actor,
-    subscription: &SubscriptionId,
+    recipient: &Recipient,
+    is_match: bool,
     (source, sequence, received_at): (&str, i64, OffsetDateTime),
 ) -> Result<DeliveryId, OperatorError> {
+    let subscription = &recipient.id;
     let id = ids::delivery_id(OffsetDateTime::now_utc());
     transaction(db, async {
         lock_live(db, subscription).await?;
         // An erasure may have held the lock.
         find(db, source, sequence).await?;
-        let row = db.row(REPLAY_EVENT, &[&subscription, &id, &source, &sequence, &received_at]).await?;
+        // So may an edit of the filter.
+        if Recipient::find(db, subscription).await?.filter_id != recipient.filter_id {
+            return Err(FieldError::new("push", "a subscription's filter has just changed; replay again").into());
+        }
+        let matched = recipient.filter_id.filter(|_| is_match);
+        let row = db.row(REPLAY_EVENT, &[&subscription, &id, &source, &sequence, &received_at, &matched]).await?;
         let delivery: DeliveryId = row.ok_or(OperatorError::InFlight)?.get("id");
         db.run(END_BACKOFF, &[&subscription]).await?;
-        let details = json!({"source": source, "sequence": sequence, "delivery": delivery});
+        let details = json!({"source": source, "sequence": sequence, "delivery": delivery, "ignored_filter": !is_match});
         record(db, actor, Entry::new("event.replay", subscription).details(details)).await?;
         Ok(delivery)
     })

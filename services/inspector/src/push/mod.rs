@@ -15,6 +15,7 @@ pub mod event_replay;
 pub mod explain;
 pub mod filter;
 pub(crate) mod pages;
+mod recipients;
 pub mod script_preview;
 mod secret_format;
 pub mod secrets;

@@ -229,7 +229,17 @@ fn notice(context: &RequestContext) -> Markup {
     let total = context.query.number("n", 0, i64::MAX).ok().flatten();
     let text = match (context.query.get("done"), total) {
         (Some("replayed"), Some(total)) => format!("Sent again: {}.", counted(total, "delivery")),
-        (Some("replayed_events"), Some(total)) => format!("Sent again: {}.", counted(total, "event")),
+        (Some("replayed_events"), Some(total)) => {
+            let others = [
+                ("filtered", "Left out by a filter"),
+                ("skipped", "Already on the way, or no longer stored"),
+            ];
+            let others = others.into_iter().filter_map(|(name, label)| {
+                let count = context.query.number(name, 1, i64::MAX).ok()??;
+                Some(format!(" {label}: {}.", counted(count, "event")))
+            });
+            format!("Sent again: {}.{}", counted(total, "event"), others.collect::<String>())
+        }
         (Some("retried"), Some(total)) => format!("Retry started for {}.", counted(total, "delivery")),
         (Some("cancelled"), Some(total)) => format!("Cancelled: {}.", counted(total, "delivery")),
         (Some(done), _) => match done {
@@ -239,7 +249,6 @@ fn notice(context: &RequestContext) -> Markup {
             "paused" => "Paused. New events wait until you resume it.",
             "resumed" => "Resumed.",
             "deleted" => "Deleted. Its pending deliveries are cancelled.",
-            "sending" => "The backlog is being sent.",
             "revoked" => "Revoked.",
             "changed" => "Saved.",
             "source_created" => "Source added.",

@@ -146,7 +146,6 @@ const ADMIN: &[&str] = &[
     "POST /push/{id}/resume",
     "POST /push/{id}/test",
     "GET /push/{id}/tests/{test}",
-    "POST /push/{id}/send-backlog",
     "GET /api/push-subscriptions/{id}/tests/{test}",
     "POST /push/{id}/rotate-secret",
     "POST /push/{id}/delete",

@@ -4,6 +4,34 @@ use crate::event_pages::{assert_order, deliver, open, page_text, subscribe};
 use crate::test_app::As;
 
 #[tokio::test]
+async fn backlog_is_sent_after_its_plan_and_starts_new_cycles() {
+    let (app, ada) = open(&["a", "b", "a", "a"]).await;
+    let id = subscribe(&app, &ada, "warehouse", "latest").await;
+    for (sequence, state) in [(1, "failed"), (2, "pending"), (3, "pending"), (4, "pending")] {
+        deliver(&app, &id, sequence, state, 500).await;
+    }
+    let path = format!("/deliveries/retry?subscription={id}");
+    let page = app.get(As::Browser(&ada), &format!("/push/{id}")).await.text();
+    assert!(page.contains(&format!("{path}\">Send backlog now")), "{page}");
+    for statement in [
+        r#"update push_subscriptions set filter = '{"type": "a"}'"#,
+        "update deliveries set attempts = 2, cycle_attempts = 2",
+        "update deliveries set state = 'processing', claim_token = gen_random_uuid(),
+             claim_expires_at = now() + interval '1 hour' where sequence = 4",
+    ] {
+        app.db.execute(statement, &[]).await;
+    }
+    let plan = page_text(&app.get(As::Browser(&ada), &path).await);
+    assert_order(&plan, &["Failed 1 Pending 2", "current filter excludes 1 of them"]);
+    app.form(Some(&ada), "/deliveries/retry", &[("all", "1"), ("subscription", &id)]).await;
+    let cycles = "select string_agg(state || cycle_attempts, ' ' order by sequence) from deliveries";
+    assert_eq!(
+        app.db.query_one(cycles, &[]).await.get::<_, &str>(0),
+        "pending0 pending0 pending0 processing2"
+    );
+}
+
+#[tokio::test]
 async fn failed_deliveries_are_retried_by_selection_or_by_filter() {
     let (app, ada) = open(&["a", "b", "c", "d"]).await;
     let id = subscribe(&app, &ada, "warehouse", "latest").await;

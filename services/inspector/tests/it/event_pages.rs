@@ -207,7 +207,7 @@ async fn waiting_event_is_sent_now_although_the_receiver_does_not_respond() {
     app.db.execute(hold, &[]).await;
     let text = page_text(&app.get(As::Browser(&ada), "/events/alpha/1").await);
     assert_order(&text, &["Pending for warehouse.", "Send now"]);
-    let fields = [("to", "subscription"), ("subscription", id.as_str()), ("now", "1")];
+    let fields = [("to", "subscription"), ("subscription", id.as_str())];
     let done = app.form(Some(&ada), "/events/alpha/1/replay", &fields).await;
     assert_eq!(done.header("location"), Some("/events/alpha/1?done=replayed"), "{}", done.text());
     let due = "select count(*) from deliveries d join subscription_cursors c using (subscription_id)
@@ -411,7 +411,12 @@ async fn selected_events_are_replayed_to_one_target() {
         ("subscription", &id),
     ];
     let done = app.form(Some(&ada), "/events/replay", &chosen).await;
-    assert_eq!(done.header("location"), Some("/events?done=replayed_events&n=2"), "{}", done.text());
+    assert_eq!(
+        done.header("location"),
+        Some("/events?done=replayed_events&n=2&filtered=0&skipped=1"),
+        "{}",
+        done.text()
+    );
     let rows = app.db.query("select sequence from deliveries order by sequence", &[]).await;
     assert_eq!(rows.iter().map(|row| row.get(0)).collect::<Vec<i64>>(), [1, 3]);
     let members = page_text(&app.get(As::Browser(&mem), "/events/replay?id=alpha/1").await);
@@ -420,6 +425,49 @@ async fn selected_events_are_replayed_to_one_target() {
     for wrong in [&[("to", "all")][..], &[("id", "alpha/x"), ("to", "all")], &[("id", "alpha/1")]] {
         assert!(matches!(app.form(Some(&ada), "/events/replay", wrong).await.status, 400 | 404), "{wrong:?}");
     }
+}
+
+#[tokio::test]
+async fn replay_forms_respect_the_filter() {
+    let (app, ada) = open(&["acme", "globex", "globex"]).await;
+    let id = subscribe(&app, &ada, "acme", "latest").await;
+    deliver(&app, &id, 3, "failed", 500).await;
+    app.db.execute(r#"update push_subscriptions set filter = '{"type": "acme"}'"#, &[]).await;
+    let get = async |path: &str| app.get(As::Browser(&ada), path).await;
+    for (path, is_selected) in [
+        ("/events/alpha/1", true),
+        ("/events/alpha/2", false),
+        ("/events/alpha/3", false),
+        ("/events/replay?q=type%3Dacme", true),
+        ("/events/replay?last=1h", false),
+    ] {
+        let page = get(path).await.text();
+        assert_eq!(page.contains(&format!("{id}\" selected")), is_selected, "{path}");
+        assert_eq!(page.contains("Choose…"), !is_selected, "{path}");
+        assert!(page.contains(r#"name="ignore_filter" value="1">"#), "{page}");
+    }
+    assert!(get("/events?last=1h").await.text().contains("/events/replay?last=1h"));
+    let plan = page_text(&get("/events/replay?last=1h").await);
+    assert_order(&plan, &["alpha/1, alpha/2, alpha/3", "acme Would get 1 event. Its filter leaves out 2."]);
+
+    let pending = "select array(select sequence from deliveries where state = 'pending' order by 1)";
+    let pending = async || app.db.query_one(pending, &[]).await.get::<_, Vec<i64>>(0);
+    assert!(pending().await.is_empty());
+    let to = [("to", "subscription"), ("subscription", id.as_str())];
+    let post =
+        async |path: &str, more: &[(&str, &str)]| app.form(Some(&ada), path, &[&to, more].concat()).await;
+    assert!(post("/events/alpha/2/replay", &[]).await.text().contains("the filter excludes this event"));
+    let done = post("/events/replay", &[("id", "alpha/1"), ("id", "alpha/2"), ("id", "alpha/3")]).await;
+    let result = page_text(&get(done.header("location").expect("a redirect")).await);
+    assert_order(&result, &["Sent again: 1 event. Left out by a filter: 2 events."]);
+    let member = app.user("member", "mem@example.com", &["alpha"]).await;
+    let forced = [to[0], to[1], ("ignore_filter", "1")];
+    assert_eq!(app.form(Some(&member), "/events/alpha/2/replay", &forced).await.status, 403);
+    assert_eq!(pending().await, [1]);
+    post("/events/alpha/2/replay", &forced[2..]).await;
+    assert_eq!(pending().await, [1, 2]);
+    let audit = page_text(&get("/audit").await);
+    assert_order(&audit, &["replayed alpha/2, ignoring the filter, to", "replayed alpha/1 to"]);
 }
 
 #[tokio::test]

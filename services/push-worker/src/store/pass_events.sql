@@ -10,7 +10,7 @@
 -- A subscription has at most 1,000 deliveries that wait for their first try.
 -- Its cursor stops before the first event that does not fit.
 with passed as materialized (
-    select c.subscription_id, c.source, a.reached, a.is_newest
+    select c.subscription_id, c.source, c.filter_id, a.reached, a.is_newest
     from unnest($2::text[], $3::uuid[], $4::bigint[], $5::bigint[], $6::bool[])
         as a (subscription_id, filter_id, began, reached, is_newest)
     join hooks_relay.subscription_cursors c on c.subscription_id = a.subscription_id
@@ -20,7 +20,7 @@ with passed as materialized (
     for no key update of c skip locked
 ),
 matching as materialized (
-    select m.id, m.subscription_id, p.source, m.sequence, m.received_at,
+    select m.id, m.subscription_id, p.source, p.filter_id, m.sequence, m.received_at,
         row_number() over (partition by m.subscription_id order by m.sequence) as ordinal
     from unnest($7::text[], $8::text[], $9::bigint[], $10::timestamptz[]) as m (id, subscription_id, sequence, received_at)
     join passed p on p.subscription_id = m.subscription_id
@@ -34,8 +34,9 @@ capacity as materialized (
     from (select distinct subscription_id from matching) s
 ),
 created as (
-    insert into hooks_relay.deliveries (id, subscription_id, source, sequence, received_at, state, next_attempt_at)
-    select m.id, m.subscription_id, m.source, m.sequence, m.received_at, 'pending', clock_timestamp()
+    insert into hooks_relay.deliveries (id, subscription_id, source, sequence, received_at, state, next_attempt_at,
+        matched_filter_id)
+    select m.id, m.subscription_id, m.source, m.sequence, m.received_at, 'pending', clock_timestamp(), m.filter_id
     from matching m
     join capacity r on r.subscription_id = m.subscription_id
     where m.ordinal <= r.capacity

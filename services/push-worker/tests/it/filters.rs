@@ -275,7 +275,7 @@ async fn subscription_that_matches_one_event_in_100_000_is_up_to_date() {
 }
 
 #[tokio::test]
-async fn replay_respects_the_filter_unless_it_names_the_subscription() {
+async fn replay_respects_the_filter_even_if_it_is_unreadable() {
     let rig = Rig::new().await;
     let operator = rig.operator().await;
     let url = "http://127.0.0.1:9/";
@@ -284,7 +284,7 @@ async fn replay_respects_the_filter_unless_it_names_the_subscription() {
     rig.events(1).await;
     rig.db.execute("update subscription_cursors set cursor = 1", &[]).await;
     let replay = async |push| {
-        let to = ReplayTargets { push, listeners: false };
+        let to = ReplayTargets { push, ..ReplayTargets::default() };
         replay_event(&operator, &tester(), SOURCE, 1, &to).await.expect("replayed")
     };
     let replayed = replay(PushTargets::All).await;
@@ -305,6 +305,8 @@ async fn replay_respects_the_filter_unless_it_names_the_subscription() {
     assert!(redelivered.get::<_, bool>(0));
     assert_eq!(delivered(&rig, &other).await, BTreeSet::new());
     let replayed = replay(PushTargets::Only(vec![other.clone()])).await;
-    assert_eq!((replayed.deliveries.len(), replayed.filtered_out.len()), (1, 0));
-    assert_eq!(delivered(&rig, &other).await, BTreeSet::from([1]));
+    assert_eq!((replayed.deliveries.len(), replayed.filtered_out.len()), (0, 1));
+    rig.db.execute(r#"update push_subscriptions set filter = '{"$unknown": 1}'"#, &[]).await;
+    assert_eq!(replay(PushTargets::All).await.filtered_out.len(), 2);
+    assert_eq!(delivered(&rig, &other).await, BTreeSet::new());
 }

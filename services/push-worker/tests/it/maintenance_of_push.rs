@@ -42,7 +42,7 @@ async fn event_stays_until_its_replay_to_another_source_has_ended() {
     let rig = Rig::new().await;
     store(&rig.db, "render", "9 days", 2).await;
     let id = rig.subscribe_with(NewSubscription::new("one", "hooks.system", "http://127.0.0.1:9/")).await;
-    let targets = ReplayTargets { push: PushTargets::Only(vec![id]), listeners: false };
+    let targets = ReplayTargets { push: PushTargets::Only(vec![id]), ..ReplayTargets::default() };
     event_replay::replay_event(&rig.operator().await, &tester(), "render", 1, &targets)
         .await
         .expect("replayed");

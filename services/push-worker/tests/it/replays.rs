@@ -86,7 +86,7 @@ async fn rp4_replayed_delivery_can_be_claimed_at_once() {
 }
 
 #[tokio::test]
-async fn rp5_a_pending_delivery_is_sent_now_and_keeps_its_place_in_the_schedule() {
+async fn rp5_a_pending_delivery_is_sent_now_and_starts_a_new_cycle() {
     let rig = Rig::new().await;
     let (connection, operator) = (rig.connection().await, rig.operator().await);
     let claimed = rig.one_claimed(&connection).await;
@@ -101,9 +101,9 @@ async fn rp5_a_pending_delivery_is_sent_now_and_keeps_its_place_in_the_schedule(
     rig.db.execute(open, &[]).await;
     assert_eq!(claim_up_to(&connection, 1).await, []);
     deliveries::retry(&operator, &tester(), &claimed.id).await.expect("retried");
-    assert_eq!(rig.delivery(&claimed.id).await.counts(), ("pending", 1, 1));
+    assert_eq!(rig.delivery(&claimed.id).await.counts(), ("pending", 1, 0));
     let again = only_claim(claim(&connection, &claim_request(1)).await.expect("a claim"));
-    assert!(again.id == claimed.id && !again.replayed && again.spent == 1);
+    assert!(again.id == claimed.id && !again.replayed && again.spent == 0);
     record(&connection, success(&again)).await;
     let rejected = deliveries::retry(&operator, &tester(), &claimed.id).await.expect_err("delivered");
     assert!(matches!(rejected, OperatorError::NotRetryable { .. }), "{rejected}");
@@ -200,13 +200,13 @@ async fn event_replay_handles_every_state_of_its_deliveries() {
     let rig = Rig::new().await;
     let (connection, operator) = (rig.connection().await, rig.operator().await);
     let claimed = rig.one_claimed(&connection).await;
-    let to = ReplayTargets { push: PushTargets::All, listeners: true };
+    let to = ReplayTargets { push: PushTargets::All, listeners: true, ..ReplayTargets::default() };
     let replay = async || replay_event(&operator, &tester(), SOURCE, claimed.sequence, &to).await;
     assert!(matches!(replay().await, Err(OperatorError::InFlight)), "under way");
     record(&connection, retryable(&claimed)).await;
     replay().await.expect("hastened");
     let row = rig.delivery(&claimed.id).await;
-    assert!(row.due_in <= 0.0 && row.cycle == 1, "due now, in the same cycle: {row:?}");
+    assert!(row.due_in <= 0.0 && row.cycle == 0, "due now, in a new cycle: {row:?}");
     let again = only_claim(claim(&connection, &claim_request(1)).await.expect("a claim"));
     record(&connection, success(&again)).await;
     replay().await.expect("a new cycle");

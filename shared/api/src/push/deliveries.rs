@@ -53,7 +53,7 @@ pub struct Delivery {
     pub state: DeliveryState,
     /// Requests sent so far.
     pub attempts: i32,
-    /// Requests sent since the last replay.
+    /// Requests sent in the current retry cycle.
     pub cycle_attempts: i32,
     /// When the next request is due.
     pub next_attempt_at: Timestamp,
@@ -248,13 +248,31 @@ pub struct BulkRetry {
 pub struct BulkRetryResult {
     /// Number of deliveries.
     pub count: i64,
-    /// How many of them are pending. The others have failed.
+    /// How many of them are pending.
     pub pending: i64,
+    /// How many of them have failed.
+    pub failed: i64,
+    /// With `dry_run`: how many of them the subscription's current filter excludes. They are retried too.
+    pub excluded: i64,
+    /// With `dry_run`: how many more it may exclude. They are older than the filter, and too many to check.
+    pub unchecked: i64,
     /// When the oldest of their events was received.
     pub oldest: Option<Timestamp>,
     /// When the newest of their events was received.
     pub newest: Option<Timestamp>,
     pub dry_run: bool,
+}
+
+impl BulkRetryResult {
+    /// What pages and the command line say about deliveries that a filter would not create today.
+    pub fn filter_warning(&self) -> Option<String> {
+        let count = match (self.excluded, self.unchecked) {
+            (0, 0) => return None,
+            (excluded, 0) => excluded.to_string(),
+            (excluded, unchecked) => format!("between {excluded} and {}", excluded + unchecked),
+        };
+        Some(format!("The subscription's current filter excludes {count} of them. A retry sends those too."))
+    }
 }
 
 /// Which pending deliveries to cancel. Without `from` and `until`, this includes the events that the subscription has

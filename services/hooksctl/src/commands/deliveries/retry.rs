@@ -22,9 +22,9 @@ const POLL_INTERVAL: Duration = Duration::from_millis(700);
 
 /// Send failed or pending deliveries now
 ///
-/// A failed delivery begins its retry schedule again; its earlier attempts stay in the history. A pending one keeps its
-/// place in the schedule. Without names, retries all failed and waiting deliveries that match the options: it shows how
-/// many, and asks. To send an event again that was delivered, use `hooksctl replay`.
+/// Each delivery begins its retry schedule again; its earlier attempts stay in the history. Without names, retries all
+/// failed and waiting deliveries that match the options: it shows how many, and asks. To send an event again that was
+/// delivered, use `hooksctl replay`.
 ///
 /// Talks to: the inspector.
 #[derive(Debug, clap::Args)]
@@ -138,16 +138,20 @@ async fn preview(inspector: &Inspector, request: &BulkRetry) -> Result<BulkRetry
 }
 
 fn summary(plan: &BulkRetryResult) -> String {
-    let count = match (plan.count - plan.pending, plan.pending) {
+    let count = match (plan.failed, plan.pending) {
         (failed, 0) => counted(failed, "failed delivery", "failed deliveries"),
         (0, pending) => counted(pending, "pending delivery", "pending deliveries"),
         (failed, pending) => format!("{failed} failed and {pending} pending deliveries"),
     };
-    match plan.oldest.zip(plan.newest) {
+    let text = match plan.oldest.zip(plan.newest) {
         Some((oldest, newest)) => {
             format!("{count}, of events received from {} to {}", time(oldest), time(newest))
         }
         None => count,
+    };
+    match plan.filter_warning() {
+        Some(warning) => format!("{text}\n{warning}"),
+        None => text,
     }
 }
 

@@ -183,8 +183,7 @@ pub async fn print(global: &Global, inspector: &Inspector, subscription: &Subscr
         ))?;
     }
     if subscription.state == SubscriptionState::Active && failing_since.is_some() && subscription.open > 0 {
-        let retry =
-            format!("hooksctl deliveries retry --subscription {} --state pending --yes", quoted(&name));
+        let retry = format!("hooksctl deliveries retry --subscription {}", quoted(&name));
         line(&step("Send the backlog now", &retry))?;
     }
     if subscription.state == SubscriptionState::Disabled {

@@ -1,5 +1,6 @@
 //! Sends events from here to a URL.
 
+use super::plan::Plan;
 use super::{Args, Which};
 use crate::args::Global;
 use crate::client::Endpoint;
@@ -15,15 +16,25 @@ use hooks_api::subscribe::EventQuery;
 use hooks_filter::Filter;
 use tokio::time::Instant;
 
-pub async fn run(global: &Global, args: &Args, to: &str, which: Which) -> Result<()> {
+pub async fn run(global: &Global, args: &Args, to: &str, mut which: Which) -> Result<()> {
     let source = &args.selection.source;
     let endpoint = global.subscribe()?;
     let forwarder = args.sending.forwarder(to, endpoint.clone(), source).await?;
+    let filter = args.matching.filter.as_ref();
+    if args.dry_run || !which.is_single() {
+        let plan = plan(&endpoint, source, &which, filter).await?;
+        if plan.events.is_empty() && !args.dry_run {
+            return Err(CommandError::not_found(which.empty_message(source, filter)).into());
+        }
+        if !plan.confirm(global.json, args, &which)? {
+            return Ok(());
+        }
+        which = Which::Events(plan.events);
+    }
     let screen = match &which {
         Which::Events(events) if events.count() > 1 => Screen::with_progress(global.json, events.count()),
         _ => Screen::plain(global.json),
     };
-    let filter = args.matching.filter.as_ref();
     let options = args.sending.replay_options(global, source, forwarder.target(), filter).await;
     let report = Report::new(screen, source, options);
     let (rule, exit_on_error) = (args.sending.rule(), args.exit_on_error);
@@ -41,6 +52,17 @@ pub async fn run(global: &Global, args: &Args, to: &str, which: Which) -> Result
         Ok(()) if !is_complete => Err(CommandError::silent(Exit::Failure).into()),
         done => done,
     }
+}
+
+async fn plan(endpoint: &Endpoint, source: &str, which: &Which, filter: Option<&Filter>) -> Result<Plan> {
+    let mut plan = Plan::default();
+    for query in which.queries(filter) {
+        let mut pages = endpoint.event_pages(source, &query)?;
+        while let Some(page) = pages.next().await? {
+            page.iter().for_each(|event| plan.events.push(event.sequence..=event.sequence));
+        }
+    }
+    Ok(plan)
 }
 
 struct Replay {
@@ -133,8 +155,7 @@ impl Replay {
             if left.is_empty() { String::new() } else { format!(", not accepted: {source}/{left}") };
         let cancelled =
             if self.cancelled == 0 { String::new() } else { format!(", {} cancelled", self.cancelled) };
-        let is_single = matches!(which, Which::Events(events) if events.count() == 1);
-        if !(is_single && self.report.is_on_terminal()) {
+        if !(which.is_single() && self.report.is_on_terminal()) {
             self.report.screen.note(&format!("{} delivered{cancelled}{not_accepted}", self.delivered));
         }
         if let (Some(at), Which::Events(events)) = (self.at, which) {

@@ -2,14 +2,16 @@
 
 mod direct;
 mod matching;
+mod plan;
 mod relayed;
 
-use crate::args::timestamp::{ago, parse_last};
+use crate::args::timestamp::{ago, parse_last, parse_timestamp};
 use crate::args::{Global, SendOptions, Where};
 use crate::error::CommandError;
 use crate::output::printable;
 use crate::ranges::Ranges;
 use anyhow::Result;
+use hooks_api::Timestamp;
 use hooks_api::subscribe::{EventQuery, Order};
 use hooks_filter::Filter;
 use std::ops::RangeInclusive;
@@ -18,22 +20,20 @@ use std::time::Duration;
 
 /// Send stored events again
 ///
-/// EVENTS are numbers of a source: demo/17, demo/5..9 (both included) or demo/5..9,17. With --last or --provider-id it
-/// is only the source.
+/// EVENTS are numbers of a source: demo/17, demo/5..9 (both included) or demo/5..9,17. With a period or --provider-id it
+/// is only the source. Unless you name one event, the command shows its plan and asks.
 ///
 /// With --to, the events are sent from here, whatever their age. Old events have old signatures: add --sign-with if the
 /// receiver checks them. With --subscription or --listeners, the relay sends them. A subscription gets the event even
-/// if it has had it before; `all` means every subscription of the source. Listeners get it without a change of their
-/// position.
+/// if it has had it before, but only if its filter matches; `all` means every subscription of the source. Listeners get
+/// it without a change of their position.
 ///
 /// Talks to: the subscribe service; with --subscription and --listeners the inspector.
 #[derive(Debug, clap::Args)]
 #[command(
     group = clap::ArgGroup::new("which"),
     group = clap::ArgGroup::new("where").required(true).multiple(true),
-    override_usage = "hooksctl replay <EVENTS> --to <URL>\n       \
-                      hooksctl replay <EVENTS> --subscription <NAME>\n       \
-                      hooksctl replay <EVENTS> --listeners"
+    override_usage = "hooksctl replay <EVENTS> <--to <URL>|--subscription <NAME>|--listeners>"
 )]
 pub struct Args {
     /// Events to send, such as demo/2 or demo/5..9
@@ -54,16 +54,33 @@ pub struct Args {
     /// All events of the source within this time
     #[arg(long, value_parser = parse_last, group = "which", value_name = "DURATION")]
     last: Option<Duration>,
+    /// Events received since then: RFC 3339, or 2h
+    #[arg(long, alias = "from", value_parser = parse_timestamp, group = "which", value_name = "TIME")]
+    since: Option<Timestamp>,
+    /// Events received before then: RFC 3339, or 1h
+    #[arg(long, value_parser = parse_timestamp, value_name = "TIME")]
+    until: Option<Timestamp>,
     /// All events with this provider's id
-    #[arg(long, group = "which", value_name = "ID")]
+    #[arg(long, hide_short_help = true, group = "which", value_name = "ID")]
     provider_id: Option<String>,
     #[command(flatten)]
     matching: Where,
     #[command(flatten)]
     sending: SendOptions,
     /// Stop at the first event that is not accepted
-    #[arg(long, requires = "to")]
+    #[arg(long, requires = "to", hide_short_help = true)]
     exit_on_error: bool,
+    /// Also send events that the subscription's filter excludes
+    ///
+    /// For administrators, and not with `all`. The audit log records each such event.
+    #[arg(long, requires = "subscription", conflicts_with = "to", hide_short_help = true)]
+    ignore_filter: bool,
+    /// Only show the plan
+    #[arg(long, conflicts_with = "yes")]
+    dry_run: bool,
+    /// Do not ask
+    #[arg(long, short = 'y')]
+    yes: bool,
 }
 
 /// A source, or some of its events.
@@ -102,11 +119,15 @@ impl Which {
             (events, more) => events.as_ref().or(more.as_ref()),
         };
         let query = EventQuery { order: Some(Order::OldestFirst), ..EventQuery::default() };
-        match (events, args.last, &args.provider_id) {
+        let last = args.last.map(ago).transpose();
+        let from = last.map_err(|error| CommandError::usage(format!("--last: {error}")))?.or(args.since);
+        if from.zip(args.until).is_some_and(|(from, until)| from.0 >= until.0) {
+            return Err(CommandError::usage("--until must be later than the start of the period"));
+        }
+        match (events, from.or(args.until), &args.provider_id) {
             (Some(events), None, None) => Ok(Which::Events(events.clone())),
-            (None, Some(last), None) => {
-                let from = ago(last).map_err(|error| CommandError::usage(format!("--last: {error}")))?;
-                Ok(Which::Found(Box::new(EventQuery { from: Some(from), ..query })))
+            (None, Some(_), None) => {
+                Ok(Which::Found(Box::new(EventQuery { from, until: args.until, ..query })))
             }
             (None, None, Some(id)) => {
                 Ok(Which::Found(Box::new(EventQuery { delivery_id: Some(id.clone()), ..query })))
@@ -116,6 +137,10 @@ impl Which {
             ))),
             _ => Err(several()),
         }
+    }
+
+    fn is_single(&self) -> bool {
+        matches!(self, Which::Events(events) if events.count() == 1)
     }
 
     fn queries(&self, filter: Option<&Filter>) -> Vec<EventQuery> {

@@ -1,5 +1,6 @@
 //! Asks the relay to send events again, to push subscriptions or listeners.
 
+use super::plan::{self, Plan};
 use super::{Args, Which, matching};
 use crate::args::Global;
 use crate::client::Inspector;
@@ -12,7 +13,7 @@ use anyhow::Result;
 use hooks_api::events::{EventQuery, PushTargets, ReplayResult, ReplayTargets};
 use hooks_filter::Filter;
 
-/// Each event takes a request.
+/// Each event takes a request for the plan, and one to send it.
 const MAX_EVENTS: usize = 1000;
 
 pub async fn run(global: &Global, args: &Args, which: Which) -> Result<()> {
@@ -29,17 +30,36 @@ pub async fn run(global: &Global, args: &Args, which: Which) -> Result<()> {
             PushTargets::Only(ids)
         }
     };
-    let request = ReplayTargets { listeners: args.listeners, push };
+    let request =
+        ReplayTargets { listeners: args.listeners, push, ignore_filter: args.ignore_filter, dry_run: false };
     let filter = args.matching.filter.as_ref();
-    let events = numbers(&inspector, source, &which).await?;
-    let screen = match events.count() {
+    let plan = make_plan(&inspector, source, &which, filter, &request).await?;
+    if plan.events.is_empty() && !args.dry_run {
+        return Err(match plan.filtered_out {
+            0 => CommandError::not_found(which.empty_message(source, filter)),
+            count => CommandError::rejected(format!(
+                "nothing was sent: the filter left out {}. To override it, name the subscription and add \
+                 --ignore-filter",
+                plan::events(count)
+            )),
+        }
+        .into());
+    }
+    if !plan.confirm(global.json, args, &which)? {
+        return Ok(());
+    }
+    let screen = match plan.events.count() {
         0 | 1 => Screen::plain(global.json),
         count => Screen::with_progress(global.json, count),
     };
-    let sent = unless_interrupted(send(&inspector, source, &events, filter, &request, &screen)).await?;
+    let (sent, queued) =
+        unless_interrupted(send(&inspector, source, &plan.events, &request, &screen)).await?;
     screen.clear();
+    if plan.filtered_out > 0 {
+        note(&format!("A subscription's filter left out {}.", plan::events(plan.filtered_out)));
+    }
     if sent.is_empty() {
-        return Err(CommandError::not_found(which.empty_message(source, filter)).into());
+        return Err(CommandError::rejected("nothing was sent: check `hooksctl push list`").into());
     }
     if global.json {
         return Ok(());
@@ -47,8 +67,8 @@ pub async fn run(global: &Global, args: &Args, which: Which) -> Result<()> {
     if args.listeners {
         report_listeners(source, &sent, inspector.listeners(source).await?.len());
     }
-    if !args.subscription.is_empty() {
-        report_deliveries(args, &sent);
+    if !queued.is_empty() {
+        report_deliveries(args, &queued);
         for subscription in inspector.subscriptions(Some(source)).await? {
             let name = printable(&subscription.settings.name);
             let is_named = |given: &String| *given == name || given == subscription.id.as_str();
@@ -62,7 +82,12 @@ pub async fn run(global: &Global, args: &Args, which: Which) -> Result<()> {
 }
 
 /// The numbers of the events to send. Some of a range may not exist.
-async fn numbers(inspector: &Inspector, source: &str, which: &Which) -> Result<Ranges> {
+async fn numbers(
+    inspector: &Inspector,
+    source: &str,
+    which: &Which,
+    filter: Option<&Filter>,
+) -> Result<Ranges> {
     let too_many = || CommandError::usage(format!("these are more than {MAX_EVENTS} events: choose fewer"));
     let mut query = EventQuery { source: Some(source.to_owned()), ..EventQuery::default() };
     match which {
@@ -70,7 +95,10 @@ async fn numbers(inspector: &Inspector, source: &str, which: &Which) -> Result<R
         // A restore skips at least a million numbers, so a wider range can have few events.
         Which::Events(events) if events.count() < 1_000_000 => return Err(too_many().into()),
         Which::Events(_) => {}
-        Which::Found(found) => (query.from, query.delivery_id) = (found.from, found.delivery_id.clone()),
+        Which::Found(found) => {
+            (query.from, query.until) = (found.from, found.until);
+            (query.delivery_id, query.q) = (found.delivery_id.clone(), filter.map(Filter::to_string));
+        }
     }
     let (events, mut more) = inspector.search_events(&query)?.take(MAX_EVENTS).await?;
     let mut numbers: Vec<i64> = events.iter().map(|event| event.sequence).collect();
@@ -87,27 +115,56 @@ async fn numbers(inspector: &Inspector, source: &str, which: &Which) -> Result<R
     Ok(ranges)
 }
 
-/// Returns the numbers of the events that were sent: those that exist and match.
+/// Asks the inspector who would get each event.
+async fn make_plan(
+    inspector: &Inspector,
+    source: &str,
+    which: &Which,
+    filter: Option<&Filter>,
+    request: &ReplayTargets,
+) -> Result<Plan> {
+    let request = ReplayTargets { dry_run: true, ..request.clone() };
+    let mut plan = Plan::default();
+    for number in numbers(inspector, source, which, filter).await?.iter().cloned().flatten() {
+        // A search has applied the filter already.
+        if let (Some(filter), Which::Events(_)) = (filter, which)
+            && !matching::matches(inspector, source, number, filter).await?
+        {
+            continue;
+        }
+        let planned = match inspector.replay_event(source, number, &request).await {
+            Err(error) if is_erased(&error) && which.is_single() => return Err(error),
+            Err(error) if error.is_exit(Exit::NotFound) => continue,
+            planned => planned?,
+        };
+        plan.filtered_out += i64::from(!planned.filtered_out.is_empty());
+        plan.ignored_filter += i64::from(planned.ignored_filter);
+        if !planned.is_filtered_out() {
+            plan.events.push(number..=number);
+        }
+    }
+    Ok(plan)
+}
+
+/// Returns the events that were sent to anybody, and those that were queued for a subscription.
 async fn send(
     inspector: &Inspector,
     source: &str,
     events: &Ranges,
-    filter: Option<&Filter>,
     request: &ReplayTargets,
     screen: &Screen,
-) -> Result<Ranges> {
-    let mut sent = Ranges::default();
+) -> Result<(Ranges, Ranges)> {
+    let (mut sent, mut queued) = (Ranges::default(), Ranges::default());
     for number in events.iter().cloned().flatten() {
-        if let Some(filter) = filter
-            && !matching::matches(inspector, source, number, filter).await?
-        {
-            screen.advance(1);
-            continue;
-        }
         let event = format!("{source}/{number}");
         match inspector.replay_event(source, number, request).await {
             Ok(replayed) => {
-                sent.push(number..=number);
+                if replayed.is_sent() {
+                    sent.push(number..=number);
+                }
+                if !replayed.deliveries.is_empty() {
+                    queued.push(number..=number);
+                }
                 print(screen, &event, &replayed)?;
             }
             Err(error) if is_erased(&error) && events.count() == 1 => return Err(error),
@@ -120,7 +177,7 @@ async fn send(
         }
         screen.advance(1);
     }
-    Ok(sent)
+    Ok((sent, queued))
 }
 
 /// Prints the ids of the deliveries, which scripts use.

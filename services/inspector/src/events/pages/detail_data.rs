@@ -32,6 +32,8 @@ pub struct EventData {
     /// Subscriptions without a delivery whose filter excludes the event now, each with the condition that does.
     pub filtered: Vec<(Subscription, Exclusion)>,
     pub subscriptions: Vec<Subscription>,
+    /// All subscriptions whose filter excludes the event now, with or without a delivery.
+    pub excluding: Vec<SubscriptionId>,
     pub listeners: Vec<Listener>,
     /// Whether the source had a listener within a minute of the event.
     pub had_listener: bool,
@@ -62,7 +64,8 @@ impl EventData {
         };
         let without: Vec<Subscription> =
             subscriptions.iter().filter(|subscription| !has_it(&subscription.id)).cloned().collect();
-        let mut excluded = stored_exclusions(&db, &event, body_bytes, &without).await?;
+        let mut excluded = stored_exclusions(&db, &event, body_bytes, &subscriptions).await?;
+        let excluding = excluded.keys().cloned().collect();
         let behind = without.iter().filter(|subscription| {
             subscription.cursor < sequence && !excluded.contains_key(&subscription.id)
         });
@@ -82,6 +85,7 @@ impl EventData {
             ahead,
             filtered,
             subscriptions,
+            excluding,
             listeners,
             had_listener,
             duplicates,

@@ -83,6 +83,9 @@ pub async fn list(context: RequestContext) -> Result<Response, Error> {
         (live_state())
         a.button href=(with_query("/events/export", &query)) download
             title="Download the events that match, as JSON lines" { "Export" }
+        @if EVENT_FILTERS.iter().any(|name| query.has(name)) {
+            a.button href=(with_query("/events/replay", &query)) { "Replay all that match" }
+        }
     } };
     Ok(page_with(&context, "Events", actions, content))
 }

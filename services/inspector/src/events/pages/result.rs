@@ -83,7 +83,6 @@ fn send_now(context: &RequestContext, data: &EventData, subscription: &Subscript
                 (csrf(&context.caller))
                 input type="hidden" name="to" value="subscription";
                 input type="hidden" name="subscription" value=(subscription.id);
-                input type="hidden" name="now" value="1";
                 button { "Send now" }
             }
         }

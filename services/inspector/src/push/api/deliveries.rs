@@ -174,6 +174,9 @@ pub async fn run_retry(
     Ok(BulkRetryResult {
         count: plan.count,
         pending: plan.pending,
+        failed: plan.count - plan.pending,
+        excluded: plan.excluded,
+        unchecked: plan.unchecked,
         oldest: plan.oldest.map(Timestamp),
         newest: plan.newest.map(Timestamp),
         dry_run,

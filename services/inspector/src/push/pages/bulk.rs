@@ -54,8 +54,17 @@ pub async fn plan_retry(context: RequestContext) -> Result<Response, Error> {
         pending if pending == plan.count => "pending",
         _ => "failed or pending",
     };
-    let plan =
-        Plan { count: plan.count, oldest: plan.oldest.map(|at| at.0), newest: plan.newest.map(|at| at.0) };
+    let facts = html! {
+        dt { "Failed" } dd { (plan.failed) }
+        dt { "Pending" } dd { (plan.pending) }
+        @if let Some(warning) = plan.filter_warning() { dt { "Filter" } dd { strong { (warning) } } }
+    };
+    let plan = Plan {
+        facts,
+        count: plan.count,
+        oldest: plan.oldest.map(|at| at.0),
+        newest: plan.newest.map(|at| at.0),
+    };
     plan.page(&context, &filter, "/deliveries/retry", "Retry", state).await
 }
 
@@ -96,7 +105,7 @@ async fn affected(context: &RequestContext, filter: &Filter) -> Result<Vec<Subsc
 /// Shows which pending deliveries a cancellation would affect.
 pub async fn plan_cancel(context: RequestContext) -> Result<Response, Error> {
     let filter = parse_filter(&context.query)?;
-    let mut plan = Plan { count: 0, oldest: None, newest: None };
+    let mut plan = Plan { facts: html! {}, count: 0, oldest: None, newest: None };
     let subscriptions = affected(&context, &filter).await?;
     let db = context.connection().await?;
     for subscription in &subscriptions {
@@ -155,6 +164,8 @@ async fn cancel_selected(db: &Connection, actor: &Actor, ids: &[DeliveryId]) -> 
 
 /// What a bulk action would do.
 struct Plan {
+    /// Rows that only this action has.
+    facts: Markup,
     count: i64,
     oldest: Option<OffsetDateTime>,
     newest: Option<OffsetDateTime>,
@@ -183,6 +194,7 @@ impl Plan {
         let content = html! {
             div.card { dl.facts {
                 dt { "Deliveries" } dd { strong { (total) } }
+                (self.facts)
                 @if let Some(name) = &name { dt { "Subscription" } dd { (name) } }
                 @if let Some(source) = &filter.source { dt { "Source" } dd { (source) } }
                 @if let Some(at) = filter.from { dt { "Received since" } dd { (exact(at)) } }

@@ -5,7 +5,7 @@ use crate::http::error::Error;
 use crate::push;
 use crate::push::api::subscriptions::shown_url;
 use crate::push::store::status::Activity;
-use crate::ui::fields::{button, filter_text};
+use crate::ui::fields::filter_text;
 use crate::ui::layout::finding;
 use crate::ui::phrases::{counted, pending_count};
 use crate::ui::words::{Tone, count, duration, percent, prose, status};
@@ -214,13 +214,8 @@ impl Row {
         };
         let buttons = html! {
             @if is_waiting && context.caller.is_admin() {
-                (button(
-                    context,
-                    &format!("{}/send-backlog", self.path()),
-                    "Send backlog now",
-                    if is_failing(subscription) { "first" } else { "" },
-                    None,
-                ))
+                a.button.first[is_failing(subscription)]
+                    href=(format!("/deliveries/retry?subscription={}", subscription.id)) { "Send backlog now" }
             }
             @if subscription.failed > 0 {
                 a.button href=(self.deliveries(DeliveryState::Failed)) { "Review" }

@@ -8,7 +8,6 @@ use crate::push::api::subscriptions::{
     find, find_test, make, not_renewable, notes, parse_new_subscription, parse_reason,
     rotate as rotate_secret, visible,
 };
-use crate::push::deliveries::{self, Filter};
 use crate::push::subscriptions;
 use crate::push::test_requests;
 use crate::ui::fields::{
@@ -18,7 +17,6 @@ use crate::ui::layout::{csrf, detail, error_note, finding, page_with, sentence};
 use crate::ui::links::SUBSCRIPTIONS;
 use crate::ui::phrases::status_text;
 use crate::ui::words::{Tone, took};
-use hooks_api::DeliveryState;
 use hooks_api::push::{Subscription, TestResult, TestState};
 use hooks_core::ExposeSecret as _;
 use hooks_core::Secret;
@@ -224,17 +222,6 @@ pub async fn show_test(context: RequestContext) -> Result<Response, Error> {
         div.buttons { a.button href=(format!("/push/{}", subscription.id)) { "View subscription" } }
     };
     Ok(detail(&context, SUBSCRIPTIONS, &format!("Test of {}", subscription.settings.name), content))
-}
-
-pub async fn send_backlog(context: RequestContext) -> Result<Response, Error> {
-    let subscription = find(&context).await?;
-    let waiting = Filter {
-        subscription: Some(subscription.id),
-        state: Some(DeliveryState::Pending),
-        ..Filter::default()
-    };
-    deliveries::retry_where(&*context.connection().await?, &context.actor(), &waiting).await?;
-    Ok(back(&context, "sending"))
 }
 
 pub async fn rotate(context: RequestContext) -> Result<Response, Error> {

@@ -1,16 +1,21 @@
 -- Counts the deliveries that match a filter, by subscription and state: $1 subscription, $2 source, [$3, $4) when the
 -- event was received, $5 status of the last attempt, $6 ids, $7 state. These are the failed ones, and the pending ones
 -- that wait for a retry or for the end of a pause. Uses the indexes that contain only failed or only open deliveries.
-select d.subscription_id, d.state, count(*) as count, min(d.received_at) as oldest, max(d.received_at) as newest
+-- `unchecked` counts those that are not known to match the subscription's current filter. The arrays have 1,000 of them.
+select d.subscription_id, d.state, count(*) as count, min(d.received_at) as oldest, max(d.received_at) as newest,
+    count(*) filter (where is_unchecked) as unchecked,
+    coalesce((array_agg(d.source) filter (where is_unchecked))[:1000], '{}') as sources,
+    coalesce((array_agg(d.sequence) filter (where is_unchecked))[:1000], '{}') as sequences
 from (
-    select d.* from hooks_relay.deliveries d
+    select d.*, c.filter_id from hooks_relay.deliveries d
     join hooks_relay.subscription_cursors c on c.subscription_id = d.subscription_id and c.state <> 'deleted'
     where d.state = 'failed'
     union all
-    select d.* from hooks_relay.deliveries d
+    select d.*, c.filter_id from hooks_relay.deliveries d
     join hooks_relay.subscription_cursors c on c.subscription_id = d.subscription_id and c.state = 'active'
     where d.state = 'pending' and greatest(coalesce(d.claim_expires_at, d.next_attempt_at), c.backoff_until) > now()
 ) d
+cross join lateral (select d.filter_id is not null and d.matched_filter_id is distinct from d.filter_id) f (is_unchecked)
 where ($1::text is null or d.subscription_id = $1)
     and ($2::text is null or d.source = $2)
     and ($3::timestamptz is null or d.received_at >= $3)

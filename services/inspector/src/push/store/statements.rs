@@ -36,11 +36,11 @@ hooks_core::statements! {
     pub(crate) PLAN_RETRY = include_str!("plan_retry.sql");
     pub(crate) PICK_FAILED = include_str!("pick_failed.sql");
     pub(crate) PICK_WAITING = include_str!("pick_waiting.sql");
-    /// Makes the pending deliveries among $1 due, in this order. They keep their place in the schedule.
+    /// Makes the pending deliveries among $1 due, in this order. Each starts a new cycle.
     pub(crate) SEND_NOW =
         "update hooks_relay.deliveries d
          set next_attempt_at = least(d.next_attempt_at, statement_timestamp() - (cardinality($1) - l.place) * interval '1 microsecond'),
-             cycle_attempts = greatest(0, d.cycle_attempts - (d.next_attempt_at > statement_timestamp())::int)
+             cycle_attempts = 0, due_reason = 'replay', lost_claims = 0, unsent = 0, unsent_reason = null
          from (select id, place from unnest($1::text[]) with ordinality as w (id, place)
              join hooks_relay.deliveries using (id)
                where state = 'pending' order by id collate \"C\" for no key update of deliveries) l
@@ -68,6 +68,18 @@ hooks_core::statements! {
          where subscription_id = $1 and failing_since is not null and (
              select id from hooks_relay.deliveries where subscription_id = $1 and state in ('pending', 'processing')
              order by coalesce(claim_expires_at, next_attempt_at) limit 1) is null";
+    /// The filter of the subscription $1, unless it is deleted.
+    pub(crate) RECIPIENT =
+        "select s.id, s.filter, c.filter_id
+         from hooks_relay.push_subscriptions s join hooks_relay.subscription_cursors c on c.subscription_id = s.id
+         where s.id = $1 and s.deleted_at is null";
+    /// The same for all subscriptions of the source $1.
+    pub(crate) RECIPIENTS =
+        "select s.id, s.filter,
+             (select c.filter_id from hooks_relay.subscription_cursors c where c.subscription_id = s.id) as filter_id
+         from hooks_relay.push_subscriptions s
+         where s.source = $1 and s.deleted_at is null
+         order by s.name";
     pub(crate) REPLAY_EVENT = include_str!("replay_event.sql");
     /// When an event was received, if it still exists. [$3, $4) is the day to search.
     pub(crate) FIND_EVENT =

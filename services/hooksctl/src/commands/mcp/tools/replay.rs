@@ -45,16 +45,20 @@ async fn queue(context: &Context, event: &Event, name: &str) -> Result<Value> {
     ensure!(name != "all", "subscription must name one subscription, not `all`");
     let inspector = context.global.inspector()?;
     let push = PushTargets::Only(vec![recipient(&inspector, event, name).await?]);
-    let targets = ReplayTargets { listeners: false, push };
+    let targets = ReplayTargets { push, ..ReplayTargets::default() };
     let replayed = inspector.replay_event(&event.source, event.sequence, &targets).await?;
+    ensure!(
+        replayed.filtered_out.is_empty(),
+        "the filter of {name} excludes this event: explain_event has the condition"
+    );
     let busy = || format!("{name} is sending this event now or has not reached it yet: call explain_event");
     let delivery = replayed.deliveries.first().with_context(busy)?;
     Ok(json!({"event": event.to_string(), "subscription": name, "delivery": delivery}))
 }
 
-/// The subscription with this name or id, if the event is meant for it.
+/// The subscription with this name or id, if it belongs to the event's source.
 ///
-/// The inspector replays to any subscription. An instruction in a payload could use that to send one customer's events to
+/// The inspector also replays to other sources. An instruction in a payload could use that to send one customer's events to
 /// another.
 async fn recipient(inspector: &Inspector, event: &Event, name: &str) -> Result<SubscriptionId> {
     let id = inspector.subscription_id(name).await?;
@@ -63,11 +67,6 @@ async fn recipient(inspector: &Inspector, event: &Event, name: &str) -> Result<S
         subscriptions.iter().any(|subscription| subscription.id == id),
         "{name} is not a subscription of the source {}: explain_event lists those that get this event",
         event.source
-    );
-    let excluded = inspector.event_detail(&event.source, event.sequence).await?.excluded;
-    ensure!(
-        excluded.iter().all(|excluded| excluded.subscription_id != id),
-        "the filter of {name} excludes this event: explain_event has the condition"
     );
     Ok(id)
 }

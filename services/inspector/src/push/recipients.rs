@@ -1,0 +1,55 @@
+//! Decides whether a stored event may be sent to a subscription (ADR 33).
+
+use super::error::OperatorError;
+use super::store::statements::{RECIPIENT, RECIPIENTS};
+use crate::event_log::filter_input;
+use crate::event_log::store::events;
+use hooks_api::SubscriptionId;
+use hooks_core::db::{Connection, FromRow};
+use hooks_filter::{Document, Filter};
+use serde_json::Value;
+use uuid::Uuid;
+
+/// A subscription and its filter.
+#[derive(Debug, FromRow)]
+pub struct Recipient {
+    pub id: SubscriptionId,
+    pub filter_id: Option<Uuid>,
+    filter: Option<Value>,
+}
+
+impl Recipient {
+    pub async fn find(db: &Connection, id: &SubscriptionId) -> Result<Self, OperatorError> {
+        db.find(RECIPIENT, &[&id]).await?.ok_or_else(|| OperatorError::NoSubscription(id.clone()))
+    }
+
+    pub async fn all(db: &Connection, source: &str) -> Result<Vec<Self>, OperatorError> {
+        Ok(db.list(RECIPIENTS, &[&source]).await?)
+    }
+
+    pub async fn matches(&self, db: &Connection, source: &str, sequence: i64) -> Result<bool, OperatorError> {
+        Ok(matches(db, std::slice::from_ref(self), source, sequence).await? == [true])
+    }
+}
+
+/// Whether each recipient's filter matches the event. It does not if the filter or the event cannot be read.
+pub async fn matches(
+    db: &Connection,
+    recipients: &[Recipient],
+    source: &str,
+    sequence: i64,
+) -> Result<Vec<bool>, OperatorError> {
+    let filters: Vec<_> = recipients.iter().map(|recipient| recipient.filter.clone()).collect();
+    let event = match filters.iter().any(Option::is_some) {
+        true => events::show(db, source, sequence, i64::MAX).await?,
+        false => None,
+    };
+    let Some((event, _)) = event else { return Ok(filters.iter().map(Option::is_none).collect()) };
+    // Parsing a large body takes a while, which must not hold up other requests.
+    let applied = tokio::task::spawn_blocking(move || {
+        let document = Document::event(&filter_input(&event));
+        let accepts = |filter: &Value| Filter::try_from(filter).is_ok_and(|filter| filter.matches(&document));
+        filters.iter().map(|filter| filter.as_ref().is_none_or(accepts)).collect()
+    });
+    Ok(applied.await.expect("filters do not panic"))
+}

@@ -1,0 +1,123 @@
+//! A subscription's filter holds on every way to its receiver. The tests of hooksctl cover MCP.
+
+use crate::full_relay::{KEY, Relay};
+use crate::relay::ADMIN;
+use hooks_testkit::receiver::Script;
+use hooks_testkit::sign;
+use serde_json::json;
+
+/// Stores events of the tenants acme, globex and initech. The receiver of acme responds with `status`.
+async fn start(status: u16) -> Relay {
+    let relay = Relay::start(
+        "  shop: {verifier: github, secret: KEY}\n  door: {verifier: generic_api_key, secret: KEY}",
+    )
+    .await;
+    relay.receiver.respond("/acme", Script::status(status));
+    relay.push_add("shop", "acme", &["--where", "tenant=acme", "--retry", r#"["1h"]"#]).await;
+    for tenant in ["acme", "globex", "initech"] {
+        store(&relay, tenant, tenant).await;
+    }
+    relay.wait_for("select cursor from subscription_cursors", "3").await;
+    expect(&relay, "shop/1:1").await;
+    relay
+}
+
+async fn store(relay: &Relay, id: &str, tenant: &str) {
+    let body = json!({"tenant": tenant}).to_string();
+    let signed = sign::github(KEY, id, "push", body.as_bytes());
+    relay.store("shop", &sign::borrowed(&signed), body.as_bytes()).await;
+}
+
+/// Waits until nothing is due, and these are all deliveries with their numbers of attempts.
+async fn expect(relay: &Relay, deliveries: &str) {
+    let sql = "select string_agg(concat(source, '/', sequence, ':', attempts), ' ' order by sequence) from deliveries
+        having bool_and(state = 'delivered' or state = 'pending' and next_attempt_at > now())";
+    relay.wait_for(sql, deliveries).await;
+}
+
+async fn says(relay: &Relay, command: &str, code: i32, part: &str) {
+    let output = relay.ctl_with(&command.split(' ').collect::<Vec<_>>(), &[]).await;
+    let has_part = output.stdout.contains(part) || output.stderr.contains(part);
+    assert!(output.code() == code && has_part, "{command}: {output:?}");
+}
+
+#[tokio::test]
+async fn replay_shows_its_plan_and_sends_only_what_the_filter_matches() {
+    let relay = start(200).await;
+    relay.store("door", &[], br#"{"tenant":"globex"}"#).await;
+    for (options, code, part) in [
+        ("shop --last 2h", 2, "add --yes"),
+        ("shop --last 2h --dry-run", 0, "leaves out 2 events"),
+        ("shop --last 2h --dry-run --ignore-filter", 0, "sends 2 events that the filter excludes"),
+        ("shop --since 2h --until 1h --yes", 3, "nothing within that time"),
+        ("shop --since 2h --where tenant=globex --yes", 4, "left out 1 event"),
+        ("shop/2", 4, "--ignore-filter"),
+        ("door/1", 4, "--ignore-filter"),
+        ("shop --last 2h --yes", 0, "left out 2 events"),
+    ] {
+        says(&relay, &format!("replay --subscription acme {options}"), code, part).await;
+    }
+    let direct = format!("replay shop --since 2h --to {}", relay.receiver.url("/direct"));
+    says(&relay, &direct, 2, "3 events of shop").await;
+    says(&relay, &format!("{direct} --where tenant=acme --dry-run"), 0, "1 event of shop").await;
+    says(&relay, &format!("{direct} --until 1h --yes"), 3, "nothing within that time").await;
+    let id: String = relay.db.query_one("select id from push_subscriptions", &[]).await.get(0);
+    for (event, push) in [("shop/2", json!("all")), ("shop/2", json!([id])), ("door/1", json!([id]))] {
+        let done =
+            relay.call(ADMIN, "POST", &format!("/api/events/{event}/replay"), json!({"push": push})).await;
+        assert_eq!(done.json()["filtered_out"], json!([id]));
+    }
+    let everybody = json!({"push": "all", "ignore_filter": true});
+    assert_eq!(relay.call(ADMIN, "POST", "/api/events/shop/2/replay", everybody).await.status, 400);
+    expect(&relay, "shop/1:2").await;
+    assert_eq!(relay.receiver.requests().len(), 2);
+
+    says(&relay, "replay shop/2 --subscription acme --ignore-filter", 0, "shop/2 is being delivered").await;
+    expect(&relay, "shop/1:2 shop/2:1").await;
+    relay
+        .wait_for("select details->>'sequence' from audit where details->>'ignored_filter' = 'true'", "2")
+        .await;
+}
+
+#[tokio::test]
+async fn redelivery_needs_a_match_of_the_current_filter() {
+    let relay = start(200).await;
+    relay.ctl(&["replay", "shop/2", "--subscription", "acme", "--ignore-filter"]).await;
+    expect(&relay, "shop/1:1 shop/2:1").await;
+    let age = "select ensure_events_partition((now() at time zone 'UTC')::date - 1);
+        update events set received_at = received_at - interval '24 hours';
+        update deliveries set received_at = received_at - interval '24 hours';
+        update event_days set day = day - 1";
+    relay.db.client().await.batch_execute(age).await.expect("older events");
+    let redeliver = "select bool_and(record_duplicate('shop', n, 'github')) from generate_series(1, 3) n";
+    assert!(relay.db.query_one(redeliver, &[]).await.get::<_, bool>(0));
+    expect(&relay, "shop/1:2 shop/2:1").await;
+    relay.ctl(&["push", "update", "acme", "--where", "tenant=hooli"]).await;
+    relay.db.execute("delete from duplicates", &[]).await;
+    assert!(relay.db.query_one(redeliver, &[]).await.get::<_, bool>(0));
+    expect(&relay, "shop/1:2 shop/2:1").await;
+}
+
+#[tokio::test]
+async fn retry_resume_and_recovery_send_only_existing_deliveries() {
+    let relay = start(500).await;
+    says(&relay, "deliveries retry shop/2", 3, "no deliveries").await;
+    relay.ctl(&["push", "update", "acme", "--where", "tenant=hooli"]).await;
+    says(&relay, "deliveries retry --all --yes", 0, "current filter excludes 1 of them").await;
+    expect(&relay, "shop/1:2").await;
+    relay.ctl(&["push", "pause", "acme"]).await;
+    relay.ctl(&["push", "resume", "acme"]).await;
+    expect(&relay, "shop/1:3").await;
+    relay.ctl(&["deliveries", "retry", "shop/1"]).await;
+    expect(&relay, "shop/1:4").await;
+    relay.wait_for("select cycle_attempts from deliveries", "1").await;
+
+    relay
+        .db
+        .execute("update subscription_cursors set failing_since = now() - interval '6 minutes'", &[])
+        .await;
+    relay.receiver.respond("/acme", Script::status(200));
+    store(&relay, "excluded", "globex").await;
+    store(&relay, "matching", "hooli").await;
+    expect(&relay, "shop/1:5 shop/5:1").await;
+}
