@@ -1,7 +1,6 @@
 //! The status of the whole relay in numbers.
 
 use crate::Timestamp;
-use crate::sources::Rejections;
 use crate::text::text_enum;
 use postgres_from_row::FromRow;
 use serde::{Deserialize, Serialize};
@@ -146,6 +145,26 @@ pub struct Overview {
     pub rejected_series: Vec<Point>,
     /// Running push-workers. Only for administrators.
     pub workers_series: Vec<Point>,
+}
+
+/// The requests that a source has rejected in a period.
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema, FromRow)]
+pub struct Rejections {
+    pub source: String,
+    pub requests: i64,
+    /// How many of them are stored.
+    pub kept: i64,
+    /// The id of the newest stored one.
+    pub newest_id: Option<i64>,
+    /// Why the newest one was rejected.
+    pub reason: Option<String>,
+}
+
+impl Rejections {
+    /// What must follow the number of requests: ` (10 kept)`, or nothing if all are stored.
+    pub fn qualifier(&self) -> String {
+        if self.kept < self.requests { format!(" ({} kept)", self.kept) } else { String::new() }
+    }
 }
 
 /// A process of the relay.

@@ -140,26 +140,6 @@ impl Listener {
     }
 }
 
-/// The requests that a source has rejected in a period.
-#[derive(Debug, Clone, Serialize, Deserialize, ToSchema, FromRow)]
-pub struct Rejections {
-    pub source: String,
-    pub requests: i64,
-    /// How many of them are stored.
-    pub kept: i64,
-    /// The id of the newest stored one.
-    pub newest_id: Option<i64>,
-    /// Why the newest one was rejected.
-    pub reason: Option<String>,
-}
-
-impl Rejections {
-    /// What must follow the number of requests: ` (10 kept)`, or nothing if all are stored.
-    pub fn qualifier(&self) -> String {
-        if self.kept < self.requests { format!(" ({} kept)", self.kept) } else { String::new() }
-    }
-}
-
 /// A request that ingest rejected.
 #[derive(Debug, Clone, Serialize, Deserialize, ToSchema, FromRow)]
 pub struct RejectedRequest {

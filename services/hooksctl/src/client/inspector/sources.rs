@@ -5,10 +5,10 @@ use crate::client::request::NoParameters;
 use crate::output::printable;
 use anyhow::Result;
 use hooks_api::ErrorCode;
-use hooks_api::overview::Overview;
+use hooks_api::overview::{Overview, Rejections};
 use hooks_api::push::{FilterPreview, FilterPreviewQuery};
 use hooks_api::sources::{ChangedSource, NewSource, NewSourceSecret, SourceSettings};
-use hooks_api::sources::{Listener, ListenerQuery, RejectedRequestDetail, Rejections, Source};
+use hooks_api::sources::{Listener, ListenerQuery, RejectedRequestDetail, Source};
 use reqwest::Method;
 
 /// The result of looking for a rejected request.

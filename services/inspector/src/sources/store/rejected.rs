@@ -1,6 +1,7 @@
 //! Rejected requests. Ingest masks credentials before it stores them.
 
-use hooks_api::sources::{RejectedRequest, Rejections};
+use hooks_api::overview::Rejections;
+use hooks_api::sources::RejectedRequest;
 use hooks_core::db::{Connection, FromRow, StoreError};
 use hooks_core::event::{Header, decode_headers};
 use time::OffsetDateTime;
