@@ -68,6 +68,8 @@ create table hooks_relay.source_secrets (
     signing bytea[] not null default '{}',
     signing_until timestamptz[] not null default '{}',
     verify_token bytea,
+    -- The token or key of `recover`. The settings have its fingerprint.
+    recover_key bytea,
     constraint each_secret_has_an_expiry check (cardinality(signing) = cardinality(signing_until))
 );
 
@@ -148,17 +150,21 @@ create table hooks_relay.recoveries (
     is_manual bool not null default false,
     -- The cursors of pages with missing events, newest first. Their events are stored when the list has ended.
     unstored_pages text[] not null default '{}',
+    -- When the last run ended, and what it found.
     ran_at timestamptz,
+    report jsonb,
     -- The provider allows no earlier request.
     not_before timestamptz,
     -- Why the last run failed.
     problem text,
-    -- A run that hooksctl has requested. Ingest clears `request_id` when it starts the run.
+    -- A run that an operator has requested. Ingest clears `request_id` when it starts the run.
     request_id text,
+    requested_at timestamptz,
     request_since timestamptz,
     request_dry_run bool,
     -- The last requested run that has ended, and its report.
     result_request_id text,
+    result_at timestamptz,
     result jsonb
 );
 

@@ -50,7 +50,10 @@ grant select on hooks_relay.events, hooks_relay.duplicates, hooks_relay.listener
 grant select, delete on hooks_relay.rejected_requests to PREFIX_inspector;
 grant select (source, captured_at, renewable_until) on hooks_relay.captured_secrets to PREFIX_inspector;
 grant select on hooks_relay.outboxes, hooks_relay.store_problems to PREFIX_inspector;
-grant select (source, ran_at, problem) on hooks_relay.recoveries to PREFIX_inspector;
+grant select (source, ran_at, report, problem, request_id, requested_at, result_request_id, result_at, result),
+    update (request_id, requested_at, request_since, request_dry_run)
+    on hooks_relay.recoveries
+    to PREFIX_inspector;
 grant update (renewable_until) on hooks_relay.captured_secrets to PREFIX_inspector;
 grant update (handshake_opened_at) on hooks_relay.sources to PREFIX_inspector;
 grant select, insert on hooks_relay.replay_requests to PREFIX_inspector;
@@ -68,7 +71,7 @@ grant insert (name, verifier, settings, created_at, deleted_at, retention, pause
     to PREFIX_inspector;
 grant insert (source) on hooks_relay.source_heads to PREFIX_inspector;
 grant execute on function hooks_relay.lock_sources, hooks_relay.add_source_secret, hooks_relay.set_verify_token,
-    hooks_relay.erase_source_secrets
+    hooks_relay.set_recover_key, hooks_relay.erase_source_secrets
     to PREFIX_inspector;
 
 -- Push. The worker updates cursors and deliveries; only operators change subscriptions.

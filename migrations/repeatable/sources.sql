@@ -38,9 +38,9 @@ for each row when (new.verifier is not null) execute function hooks_relay.raise_
 create or replace trigger raise_revision before update of name, verifier, settings, deleted_at or delete on hooks_relay.sources
 for each statement execute function hooks_relay.raise_source_revision();
 create or replace trigger raise_revision_on_insert before insert on hooks_relay.source_secrets
-for each row when (new.signing <> '{}' or new.verify_token is not null)
+for each row when (new.signing <> '{}' or new.verify_token is not null or new.recover_key is not null)
 execute function hooks_relay.raise_source_revision();
-create or replace trigger raise_revision before update of source, signing, signing_until, verify_token or delete
+create or replace trigger raise_revision before update of source, signing, signing_until, verify_token, recover_key or delete
 on hooks_relay.source_secrets
 for each statement execute function hooks_relay.raise_source_revision();
 
@@ -51,7 +51,7 @@ begin
     new.problem := null;
     if new.deleted_at is not null then
         new.expect_every := null;
-    elsif old.deleted_at is not null or old.verifier is distinct from new.verifier then
+    elsif new.verifier is not null and (old.deleted_at is not null or old.verifier is distinct from new.verifier) then
         -- The source starts again without a secret.
         new.handshake_opened_at := clock_timestamp();
     end if;
@@ -68,6 +68,10 @@ language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
 begin
     if new.deleted_at is not null then
         perform hooks_relay.erase_source_secrets(new.name);
+    elsif new.verifier is null then
+        -- hooks.yaml has taken over the name, and its source uses the other secrets.
+        update hooks_relay.source_secrets set signing = '{}', signing_until = '{}', verify_token = null, recover_key = null
+        where source = new.name;
     else
         update hooks_relay.source_secrets set captured = null, renewable_until = null, for_renewal = null
         where source = new.name;
@@ -89,9 +93,9 @@ end
 $$;
 revoke execute on function hooks_relay.change_source_secrets from public;
 create or replace trigger add_secrets after insert on hooks_relay.source_secrets
-for each row when (new.signing <> '{}' or new.verify_token is not null)
+for each row when (new.signing <> '{}' or new.verify_token is not null or new.recover_key is not null)
 execute function hooks_relay.change_source_secrets();
-create or replace trigger change_secrets after update of source, signing, signing_until, verify_token or delete
+create or replace trigger change_secrets after update of source, signing, signing_until, verify_token, recover_key or delete
 on hooks_relay.source_secrets
 for each row execute function hooks_relay.change_source_secrets();
 
@@ -156,10 +160,31 @@ end
 $$;
 revoke execute on function hooks_relay.set_verify_token from public;
 
+-- Replaces the key of a managed source's `recover`. The first key starts recovery at this time. Null removes the key
+-- and the state of recovery.
+create or replace function hooks_relay.set_recover_key(source_name text, sealed bytea) returns void
+language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
+begin
+    if not exists (select from hooks_relay.managed_sources where name = source_name) then
+        return;
+    elsif sealed is null then
+        update hooks_relay.source_secrets set recover_key = null where source = source_name and recover_key is not null;
+        delete from hooks_relay.recoveries where source = source_name;
+        delete from hooks_relay.redelivery_requests where source = source_name;
+    else
+        insert into hooks_relay.source_secrets (source, recover_key) values (source_name, sealed)
+        on conflict (source) do update set recover_key = excluded.recover_key;
+        insert into hooks_relay.recoveries (source) values (source_name) on conflict do nothing;
+    end if;
+end
+$$;
+revoke execute on function hooks_relay.set_recover_key from public;
+
 -- Erases every secret of a managed source, including those from handshakes and for renewing signatures.
 create or replace function hooks_relay.erase_source_secrets(source_name text) returns void
 language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
 begin
+    perform hooks_relay.set_recover_key(source_name, null);
     delete from hooks_relay.source_secrets k using hooks_relay.sources s
     where k.source = source_name and s.name = k.source and s.verifier is not null;
 end

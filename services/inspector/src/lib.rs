@@ -36,6 +36,7 @@ pub fn statements() -> Vec<Sql> {
         http::idempotency::STATEMENTS,
         hooks_core::audit::STATEMENTS,
         hooks_core::captured::STATEMENTS,
+        hooks_core::recovery::STATEMENTS,
         hooks_core::duplicates::STATEMENTS,
         hooks_core::event_days::STATEMENTS,
         hooks_core::store_problems::STATEMENTS,

@@ -196,6 +196,8 @@ fn sources_api() -> Vec<Route> {
         route!(Post "/api/sources/{name}/secret" Admin api::managed::set_secret)
             .about("setSourceSecret", "Set or rotate the secret of a managed source")
             .idempotent(),
+        route!(Post "/api/sources/{name}/recover" Admin api::recovery::request)
+            .about("recoverEvents", "Ask the provider for missed events; the source shows the result"),
         route!(Post "/api/sources/{source}/renew-secret" Admin api::sources::renew_secret).about(
             "renewSourceSecret",
             "Let the provider set or replace its secret within the next ten minutes",
@@ -221,6 +223,8 @@ fn sources_pages() -> Vec<Route> {
         route!(Post "/sources/{name}/secret" Admin pages::setup::set_secret),
         route!(Get "/sources/{name}/settings" Admin pages::settings::show),
         route!(Post "/sources/{name}/settings" Admin pages::settings::save),
+        route!(Post "/sources/{name}/recover" Admin pages::recovery::request),
+        route!(Post "/sources/{name}/settings/recover" Admin pages::recovery::save),
         route!(Get "/sources/{name}/delete" Admin pages::removal::confirm),
         route!(Post "/sources/{name}/delete" Admin pages::removal::delete),
         route!(Post "/sources/{name}/restore" Admin pages::removal::restore),

@@ -105,6 +105,11 @@ impl State {
         self.source(source).is_some_and(Source::is_published)
     }
 
+    /// Whether the source has `recover`.
+    pub fn recovers(&self, name: &str) -> bool {
+        self.source(name).is_some_and(|source| source.has_recover)
+    }
+
     /// Whether ingest records rejected requests of this source.
     pub fn keeps_rejected(&self, name: &str) -> bool {
         self.source(name).is_none_or(|source| source.record_rejected)

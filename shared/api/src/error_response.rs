@@ -83,6 +83,8 @@ text_enum! {
         NoAdmin = "no_admin",
         /// 409: the account has no password to confirm with.
         NoPassword = "no_password",
+        /// 409: the source has no `recover`, or is not active.
+        NoRecovery = "no_recovery",
         /// 409: the pairing was approved or denied before.
         PairingNotPending = "pairing_not_pending",
         /// 409: the subscription must be resumed first.

@@ -2,10 +2,13 @@
 
 mod managed;
 
-pub use managed::{ChangedSource, DEFAULT_OVERLAP_SECONDS, NewSource, NewSourceSecret, SourceSettings};
+pub use managed::{
+    ChangedSource, DEFAULT_OVERLAP_SECONDS, NewSource, NewSourceSecret, SourceChange, SourceSettings,
+};
 
 use crate::Timestamp;
 use crate::overview::Point;
+use crate::recovery::Recovery;
 use crate::text::text_enum;
 use postgres_from_row::FromRow;
 use serde::{Deserialize, Serialize};
@@ -87,6 +90,8 @@ pub struct SourceDetail {
     pub handshakes: Vec<Handshake>,
     /// Events per minute over the last day, oldest first.
     pub rate: Vec<Point>,
+    /// Null without `recover`. Only administrators see it.
+    pub recovery: Option<Recovery>,
 }
 
 /// A provider's challenge to confirm the URL, and how ingest responded.

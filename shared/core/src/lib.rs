@@ -20,6 +20,7 @@ pub mod export;
 pub mod ids;
 pub mod invite;
 pub mod logging;
+pub mod recovery;
 pub mod remote;
 pub mod sealed;
 pub mod secret_file;

@@ -97,7 +97,9 @@ struct SourceSecrets {
     /// For each of `signing`, whether it has not expired.
     is_valid: Vec<bool>,
     verify_token: Option<Vec<u8>>,
+    recover_key: Option<Vec<u8>>,
     verifier: Option<String>,
+    recover: Option<serde_json::Value>,
 }
 
 /// Does the same for the secrets of sources. Returns how many sources changed.
@@ -127,17 +129,22 @@ async fn reseal_of_ingest(connection: &Connection, keyring: &Keyring, stored: &S
 
 /// Encrypts the secrets of a managed source. Nothing reads the expired ones, so they stay as they are.
 async fn reseal_managed(connection: &Connection, keyring: &Keyring, stored: &SourceSecrets) -> Result<u64> {
-    let SourceSecrets { source, signing, verify_token, .. } = stored;
+    let SourceSecrets { source, signing, verify_token, recover_key, .. } = stored;
     let Some(verifier) = &stored.verifier else { return Ok(0) };
-    let binding = Binding::new(source, verifier);
+    let binding = Binding::new(source, verifier).with_recover(stored.recover.as_ref());
     let again = |field, sealed: &Vec<u8>, is_valid: bool| {
         if !is_valid || !keyring.is_outdated(sealed) {
             return Ok(sealed.clone());
         }
         let secret = binding.open(keyring, field, sealed).map_err(|error| {
+            let command = match field {
+                SecretField::Secret => format!("set-secret {source} --now"),
+                SecretField::VerifyToken => format!("update {source} --verify-token TOKEN"),
+                SecretField::RecoverKey => format!("update {source} --recover PROVIDER --recover-key KEY"),
+            };
             CommandError::failed(format!(
                 "a secret of the source {source} cannot be read: {error}; add its key to HOOKS_SECRET_KEYS, or \
-                 replace it with `hooksctl sources set-secret {source} --now`"
+                 replace it with `hooksctl sources {command}`"
             ))
         });
         secret.map(|secret| binding.seal(keyring, field, &secret))
@@ -147,11 +154,13 @@ async fn reseal_managed(connection: &Connection, keyring: &Keyring, stored: &Sou
     let secrets = secrets.collect::<Result<Vec<_>, _>>()?;
     let token =
         verify_token.as_ref().map(|sealed| again(SecretField::VerifyToken, sealed, true)).transpose()?;
-    if (&secrets, &token) == (signing, verify_token) {
+    let key = recover_key.as_ref().map(|sealed| again(SecretField::RecoverKey, sealed, true)).transpose()?;
+    if (&secrets, &token, &key) == (signing, verify_token, recover_key) {
         return Ok(0);
     }
-    let updated =
-        connection.run(store::RESEAL_MANAGED, &[source, &secrets, &token, signing, verify_token]).await;
+    let updated = connection
+        .run(store::RESEAL_MANAGED, &[source, &secrets, &token, &key, signing, verify_token, recover_key])
+        .await;
     if updated.map_err(database::failed)? == 0 {
         let message = format!("the source {source} was edited in the meantime; run this command again");
         return Err(CommandError::failed(message).into());

@@ -159,12 +159,15 @@ async fn captured_secrets_are_encrypted_with_a_new_key() {
 async fn secrets_of_managed_sources_are_encrypted_with_a_new_key() {
     let relay = Relay::start().await;
     let keys = |text: &str| Keyring::parse(&text.into()).expect("a key");
-    let binding = Binding::new("shop", r#""meta""#);
-    relay.db.execute(r#"insert into sources (name, verifier) values ('shop', '"meta"')"#, &[]).await;
+    let settings = serde_json::json!({"recover": {"with": "stripe", "key": "sha256:0"}});
+    let binding = Binding::new("shop", r#""meta""#).with_recover(settings.get("recover"));
+    let insert = r#"insert into sources (name, verifier, settings) values ('shop', '"meta"', $1)"#;
+    relay.db.execute(insert, &[&settings]).await;
     let stored = [
         (SecretField::Secret, "select add_source_secret('shop', $1, 3600)", "signing[2]"),
         (SecretField::Secret, "select add_source_secret('shop', $1, 3600)", "signing[1]"),
         (SecretField::VerifyToken, "select set_verify_token('shop', $1)", "verify_token"),
+        (SecretField::RecoverKey, "select set_recover_key('shop', $1)", "recover_key"),
     ];
     for (field, sql, column) in stored {
         relay.db.execute(sql, &[&binding.seal(&keys(OLD), field, &column.into())]).await;

@@ -3,9 +3,12 @@
 use crate::dev::{Project, stop};
 use crate::support::{TIMEOUT, assert_says};
 use hooks_testkit::process::{Output, run};
-use hooks_testkit::receiver::Receiver;
+use hooks_testkit::receiver::{Certificate, Receiver, Script};
 use hooks_testkit::until;
-use serde_json::Value;
+use serde_json::{Value, json};
+use std::net::SocketAddr;
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, copy_bidirectional};
+use tokio::net::{TcpListener, TcpStream};
 
 const SECRET: &str = "whsec_0123456789abcdef0123456789abcdef";
 
@@ -154,9 +157,7 @@ async fn file_refers_to_managed_sources_and_doctor_reports_their_problems() {
     let file = project.read("hooks.yaml").expect("hooks.yaml");
     std::fs::write(project.path("hooks.yaml"), file + "  code: {verifier: github, secret: of-the-file}\n")
         .expect("write");
-    let url = stored(&project, "urls", "database");
-    let (client, connection) = tokio_postgres::connect(&url, tokio_postgres::NoTls).await.expect("connect");
-    tokio::spawn(connection);
+    let client = database(&project).await;
     let tamper = r#"update hooks_relay.sources set verifier = '"gitlab"' where name = 'broken';
         insert into hooks_relay.service_instances (id, service, version, config_hash, revision, started_at, seen_at)
         values (gen_random_uuid(), 'subscribe', '0', 'old', 0, now(), now() + interval '1 hour')"#;
@@ -170,5 +171,86 @@ async fn file_refers_to_managed_sources_and_doctor_reports_their_problems() {
     assert_says(&ctl(&project, "sources check broken").await, 1, &["`broken` is invalid"]);
 
     assert_says(&ctl(&project, "sources update orders --retention 1d").await, 0, &["do not use it yet"]);
+
+    client
+        .batch_execute("delete from hooks_relay.service_instances where version = '0'")
+        .await
+        .expect("deleted");
+    let is_overridden = async || elsewhere(&project, "sources list", "").await.stdout.contains("overrides");
+    until(TIMEOUT, "the inspector's reload", is_overridden).await;
+    assert_says(&ctl(&project, "sources rm code").await, 2, &["continues unchanged", "--yes"]);
+    assert_says(&ctl(&project, "sources rm code --yes").await, 0, &["Deleted the overridden source code"]);
+    assert!(!ctl(&project, "sources list").await.stdout.contains("overrides"));
+    assert_eq!(listed(&project, "code").await, "active file");
+    stop(dev).await;
+}
+
+async fn database(project: &Project) -> tokio_postgres::Client {
+    let url = stored(project, "urls", "database");
+    let (client, connection) = tokio_postgres::connect(&url, tokio_postgres::NoTls).await.expect("connect");
+    tokio::spawn(connection);
+    client
+}
+
+/// Starts a proxy that connects every tunnel to `target`, because a managed source has no `api_url`. Returns its URL.
+async fn proxy_to(target: SocketAddr) -> String {
+    let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
+    let url = format!("http://{}", listener.local_addr().expect("an address"));
+    tokio::spawn(async move {
+        while let Ok((mut client, _)) = listener.accept().await {
+            tokio::spawn(async move {
+                let mut head = Vec::new();
+                while !head.ends_with(b"\r\n\r\n") {
+                    head.push(client.read_u8().await?);
+                }
+                client.write_all(b"HTTP/1.1 200 OK\r\n\r\n").await?;
+                copy_bidirectional(&mut client, &mut TcpStream::connect(target).await?).await
+            });
+        }
+    });
+    url
+}
+
+/// Stripe's API, with one event of an hour ago.
+async fn stripe(project: &Project) -> Receiver {
+    let certificate = Certificate::self_signed(&["api.stripe.com"]);
+    std::fs::write(project.path("stripe.pem"), certificate.pem()).expect("write");
+    let api = Receiver::start_tls(certificate).await;
+    let list = |item: Value| Script::status(200).body(json!({"data": [item], "has_more": false}).to_string());
+    let endpoint = json!({"id": "we_1", "url": "https://a.example/ingest/pay", "enabled_events": ["*"]});
+    api.respond("/v1/webhook_endpoints", list(endpoint));
+    let created = hooks_testkit::sign::now() - 3600;
+    api.respond("/v1/events", list(json!({"id": "evt_1", "type": "invoice.paid", "created": created})));
+    api
+}
+
+#[tokio::test]
+async fn managed_source_recovers_only_with_the_settings_that_its_secret_was_entered_for() {
+    let project = Project::new();
+    let api = stripe(&project).await;
+    let launch = project.launch(&["dev", "--ports", "0"]).env("HTTPS_PROXY", proxy_to(api.address()).await);
+    let dev = launch.env("SSL_CERT_FILE", project.path("stripe.pem").display().to_string()).start();
+    dev.wait_log("Ctrl-C stops", crate::dev::START).await;
+    ctl(&project, "sources add pay --verifier stripe --generate-secret").await.expect_success();
+    assert_says(&elsewhere(&project, "sources recover pay", "").await, 4, &["has no `recover`"]);
+    let turn_on = "sources update pay --recover stripe --recover-key rk_test_private";
+    assert_says(&ctl(&project, turn_on).await, 2, &["--secret-file"]);
+    elsewhere(&project, &format!("{turn_on} --secret-file -"), SECRET).await.expect_success();
+    assert_eq!(api.wait_for(1, TIMEOUT).await[0].header("authorization"), Some("Bearer rk_test_private"));
+
+    // Neither of these changes needs the key.
+    ctl(&project, "sources set-secret pay --generate-secret").await.expect_success();
+    ctl(&project, "sources update pay --retention 7d").await.expect_success();
+    assert_prints(&elsewhere(&project, "sources recover pay", "").await, "1 sent, 0 in the log, 1 fetched");
+    assert_prints(&elsewhere(&project, "send pay --secret-file -", SECRET).await, "pay/2 accepted");
+    assert!(!dev.logs().contains("rk_test_private"));
+
+    let tamper = r#"update hooks_relay.sources set settings = jsonb_set(settings, '{recover,key}', '"sha256:0"')
+        where name = 'pay'"#;
+    database(&project).await.batch_execute(tamper).await.expect("tamper");
+    let is_invalid = async || ctl(&project, "sources list").await.stdout.contains("cannot be decrypted");
+    until(TIMEOUT, "the invalid source", is_invalid).await;
+    elsewhere(&project, "sources update pay --unset recover --secret-file -", SECRET).await.expect_success();
+    assert_prints(&ctl(&project, "send pay").await, "pay/3 accepted");
     stop(dev).await;
 }

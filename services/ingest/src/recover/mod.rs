@@ -8,7 +8,7 @@ mod run;
 mod stripe;
 
 use crate::metrics::SourceLabel;
-use crate::sources::ReadySource;
+use crate::sources::{ReadySource, Served};
 use crate::state::Ingest;
 use crate::store::recovery as store;
 use api::{Api, Stop};
@@ -21,7 +21,7 @@ use hooks_core::service::StartError;
 use hooks_core::{ExposeSecret as _, ids};
 use run::{Pass, Run};
 use serde_json::{Value, json};
-use std::collections::{BTreeSet, HashSet};
+use std::collections::{BTreeSet, HashMap, HashSet};
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 use std::time::Duration;
@@ -30,11 +30,13 @@ use tokio::task::JoinSet;
 use tokio_postgres::Row;
 use tokio_util::sync::CancellationToken;
 
-/// How often to look for requests of `hooksctl sources recover` and for sources that are due.
+/// How often to look for operators' requests and for sources that are due.
 const TICK: Duration = Duration::from_secs(1);
 const RECONNECT: Duration = Duration::from_secs(5);
 /// How long to wait after the API could not be reached. The network may be down, so events may be missing.
 const RETRY: Duration = Duration::from_secs(30);
+/// Runs at once. Each holds a page of its provider in memory, and a thousand managed sources can be due together.
+const MAX_RUNS: usize = 16;
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// Starts the task. It ends at the beginning of the shutdown, because it keeps the lanes open.
@@ -82,7 +84,7 @@ struct State {
     request: Option<RequestedRun>,
 }
 
-/// A run that hooksctl requested.
+/// A run that an operator requested.
 struct RequestedRun {
     id: String,
     since: OffsetDateTime,
@@ -137,49 +139,58 @@ impl Recovery {
         }
     }
 
-    fn sources(&self) -> Vec<Arc<ReadySource>> {
+    /// A source without a secret waits, because it could neither sign nor verify the events.
+    fn sources(&self) -> HashMap<String, Arc<ReadySource>> {
         let all = self.ingest.sources.all();
-        all.of_file().filter(|source| source.recover.is_some()).cloned().collect()
+        let recovering = all.entries().filter_map(|(name, served)| match served {
+            Served::Ready(source) if source.recover.is_some() && !source.verifier.needs_secret() => {
+                Some((name.to_owned(), source.clone()))
+            }
+            _ => None,
+        });
+        recovering.collect()
     }
 
     /// Runs while the connection lasts. A new one means that ingest or its database was down, so it begins by checking
     /// every source.
     async fn serve(&self) -> Result<(), StoreError> {
-        if self.sources().is_empty() {
-            return Ok(());
+        while self.sources().is_empty() {
+            tokio::time::sleep(TICK).await;
         }
         let options = ConnectionOptions::service("hooks-ingest recover");
         let connection = Arc::new(connect(&self.target, &options).await?);
-        let (mut checked, mut running) = (HashSet::new(), BTreeSet::new());
+        let (mut checked, mut running) = (HashMap::new(), BTreeSet::new());
         let mut runs = JoinSet::new();
         loop {
             let sources = self.sources();
-            let names: Vec<&str> = sources.iter().map(|source| source.name.as_ref()).collect();
+            let names: Vec<&str> = sources.keys().map(String::as_str).collect();
             let mut rows = connection.rows(store::STATES, &[&names]).await?;
             if rows.len() < names.len() {
                 connection.run(store::ENSURE, &[&names]).await?;
                 rows = connection.rows(store::STATES, &[&names]).await?;
             }
             for state in rows.iter().map(State::from_row) {
-                let Some(source) = sources.iter().find(|source| *source.name == *state.source) else {
+                let Some(source) = sources.get(&state.source) else {
                     continue;
                 };
-                let was_down = !checked.contains(&state.source);
+                // A change of a managed source may have corrected its key.
+                let version = source.definition.managed.as_ref().map(|managed| managed.version);
+                let was_down = checked.get(&state.source) != Some(&version);
                 let due = source.recover.as_ref().is_some_and(|recover| state.is_due(recover, was_down));
-                if due && running.insert(state.source) {
+                if due && running.len() < MAX_RUNS && running.insert(state.source) {
                     let (this, connection, source) = (self.clone(), connection.clone(), source.clone());
                     runs.spawn(async move {
                         let done = this.run_locked(&connection, &source, was_down).await;
-                        (source.name.to_string(), done)
+                        (source.name.to_string(), version, done)
                     });
                 }
             }
             tokio::time::sleep(TICK).await;
             while let Some(ended) = runs.try_join_next() {
-                let (name, done) = ended.map_err(|error| StoreError::Unusable(error.to_string()))?;
+                let (name, version, done) = ended.map_err(|error| StoreError::Unusable(error.to_string()))?;
                 running.remove(&name);
                 if done? {
-                    checked.insert(name);
+                    checked.insert(name, version);
                 }
             }
         }
@@ -238,7 +249,12 @@ impl Recovery {
             _ => {}
         }
         let problem = stop.as_ref().and_then(|stop| problem(&recover.with, stop));
+        let continues = stop.is_some() && problem.is_none();
+        let stopped = problem.clone().or_else(|| stop.as_ref().map(Stop::to_string));
+        let report = RecoveryReport { dry_run, stopped, continues, ..report };
+        let result = json!(report);
         if !dry_run {
+            connection.run(store::SAVE_REPORT, &[&name, &result]).await?;
             self.save(connection, name, &state, stop.as_ref(), problem.as_deref()).await?;
         }
         let recovered = report.requested + report.fetched;
@@ -251,10 +267,6 @@ impl Recovery {
                 .inc_by(recovered as u64);
         }
         if let Some(request) = &state.request {
-            let continues = stop.is_some() && problem.is_none();
-            let stopped = problem.or_else(|| stop.as_ref().map(Stop::to_string));
-            let result =
-                serde_json::to_value(RecoveryReport { stopped, continues, ..report }).unwrap_or_default();
             connection.run(store::STORE_RESULT, &[&name, &request.id, &result]).await?;
         } else if report.rejected + report.expired + report.abandoned > 0 {
             let RecoveryReport { rejected, expired, abandoned, .. } = report;
@@ -275,6 +287,9 @@ impl Recovery {
         dry_run: bool,
     ) -> (RecoveryReport, Option<Stop>) {
         let token = match &recover.with {
+            _ if recover.credential.expose_secret().is_empty() => {
+                Err(Stop::Setup("the stored key cannot be read: set `recover` again".to_owned()))
+            }
             Provider::GitHub { app: Some(app), .. } => {
                 github::app_token(app, &recover.credential, OffsetDateTime::now_utc())
             }

@@ -23,7 +23,7 @@ hooks_core::statements! {
     /// Stores the result $3 of the request $2.
     pub STORE_RESULT =
         "update hooks_relay.recoveries
-         set result_request_id = $2, result = $3
+         set result_request_id = $2, result = $3, result_at = clock_timestamp()
          where source = $1";
     pub SAVE =
         "update hooks_relay.recoveries
@@ -31,6 +31,7 @@ hooks_core::statements! {
             not_before = clock_timestamp() + $6::float8 * interval '1 second', ran_at = clock_timestamp(),
             is_manual = $7, unstored_pages = $8
          where source = $1";
+    pub SAVE_REPORT = "update hooks_relay.recoveries set report = $2 where source = $1";
     /// Which of the provider's ids $2 are in the log. $3 is earlier than the arrival of any of them.
     pub IN_LOG =
         "select distinct provider_id

@@ -347,3 +347,17 @@ async fn custom_scheme_drops_events_only_by_a_signed_id() {
     assert_eq!(send("reused", &time, &time, "a", "first").await, 1);
     assert_eq!(send("reused", &time, &time, "b", "second").await, 2);
 }
+
+#[tokio::test]
+async fn structured_cloud_event_is_identified_by_its_source_and_id() {
+    let stage = Stage::with("sources: {cloud: {verifier: cloudevents, secret: the-key-of-the-tests}}").await;
+    let headers =
+        [("Authorization", "Bearer the-key-of-the-tests"), ("Content-Type", "application/cloudevents+json")];
+    let headers = headers.map(|(name, value)| (name.to_owned(), value.to_owned())).to_vec();
+    let (first, other, plain) = (r#"{"source":"a","id":"1"}"#, r#"{"source":"b","id":"1"}"#, r#"{"id":"1"}"#);
+    let mut numbers = Vec::new();
+    for body in [first, other, first, plain, plain] {
+        numbers.push(sequence(&stage.post("cloud", &headers, body.as_bytes()).await));
+    }
+    assert_eq!(numbers, [1, 2, 1, 3, 4]);
+}

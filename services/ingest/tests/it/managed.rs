@@ -1,8 +1,8 @@
 //! Managed sources. The tests write their rows as the inspector does, and wait for the reported revision.
 
-use crate::stage::{SECRET, SOURCES, Stage, TIMEOUT, hub, launch, post};
+use crate::stage::{SECRET, SOURCES, Stage, TIMEOUT, hub, launch, post, sequence};
 use hooks_core::sealed::{Keyring, Location};
-use hooks_core::sources::{Binding, SecretField};
+use hooks_core::sources::{Binding, SecretField, fingerprint};
 use hooks_core::{ExposeSecret as _, Secret};
 use hooks_testkit::config::ConfigFile;
 use hooks_testkit::db::TestDb;
@@ -374,4 +374,22 @@ async fn held_webhooks_are_dropped_if_their_source_is_deleted_or_their_secret_wi
     let report = crate::holding::report(&stage.db).await;
     assert_eq!((&report["data"]["stored"], &report["data"]["dropped"]), (&json!(1), &json!(2)));
     assert_eq!(futures_util::future::join_all(sources.map(|source| stage.count(source))).await, [0, 0, 1]);
+}
+
+/// The inspector has the encryption key, so it can store any key for a source's settings.
+#[tokio::test]
+async fn swapped_key_stops_recovery_but_not_webhooks() {
+    let stage = start().await;
+    let recover =
+        json!({"with": "github", "organization": "a", "hook": 1, "token": fingerprint(&"own".into())});
+    let binding = Binding::new("repo", r#""github""#).with_recover(Some(&recover));
+    create(&stage.db, "repo", json!("github"), json!({"recover": recover})).await;
+    for (sql, field, value) in [
+        ("select set_recover_key('repo', $1)", SecretField::RecoverKey, "swapped"),
+        ("select add_source_secret('repo', $1, 0)", SecretField::Secret, OWN),
+    ] {
+        stage.db.execute(sql, &[&binding.seal(&keys(), field, &value.into())]).await;
+    }
+    wait_for(&stage.db, "select from recoveries where problem like '%set `recover` again'").await;
+    assert_eq!(sequence(&send(&stage, "repo", OWN).await), 1);
 }

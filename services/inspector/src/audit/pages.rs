@@ -141,6 +141,7 @@ fn phrase(event: &AuditEvent, rejected: bool) -> String {
         "source.update" => "changed",
         "source.delete" => "deleted",
         "source.set_secret" => "set the secret of",
+        "source.recover" => "asked for the missed events of",
         "source.renew_secret" => "allowed a new secret for",
         "source.show_secret" => "showed the secret of",
         "push.create" => "created the subscription",

@@ -131,7 +131,9 @@ async fn invalid_input_names_the_field_and_stores_nothing() {
         (json!({"ack": {"body": "a".repeat(17_000)}}), "ack", "too long"),
         (json!({"secret_file": "/etc/passwd"}), "secret_file", "use hooks.yaml"),
         (json!({"secrets": [SECRET]}), "secrets", "use hooks.yaml"),
-        (json!({"recover": {}}), "recover", "use hooks.yaml"),
+        (json!({"recover": {"api_url": "https://a.example"}}), "recover.api_url", "use hooks.yaml"),
+        (json!({"recover": {"with": "stripe"}}), "recover.key", "missing"),
+        (json!({"recover": {"with": "stripe", "key": SECRET}}), "recover", "verifier: stripe"),
         (nested("secret"), "verifier.of[0].secret", "use hooks.yaml"),
         (nested("secrets"), "verifier.of[0].secrets", "use hooks.yaml"),
         (nested("key_api"), "verifier.of[0].key_api", "use hooks.yaml"),
@@ -262,4 +264,38 @@ async fn change_is_not_applied_if_an_ingest_cannot_use_it() {
     admin.app.db.execute("alter table sources alter problem set default 'other keys'", &[]).await;
     let created = admin.ok("POST", "sources", json!({"name": "repo", "verifier": "github"})).await;
     assert_eq!(json!([created["status"], created["applied"]]), json!(["invalid", false]));
+}
+
+#[tokio::test]
+async fn recover_needs_the_secret_again_and_its_key_ends_with_it() {
+    let admin = Admin::open("").await;
+    let recover = |hook: u8| json!({"with": "github", "organization": "acme", "hook": hook, "token": SECRET});
+    let kept = "select count(recover_key) + (select count(*) from recoveries) from source_secrets";
+    let new = json!({"name": "repo", "verifier": "github", "secret": SECRET, "recover": recover(1)});
+    let shown = json!({"with": "github", "organization": "acme", "hook": 1});
+    assert_eq!(admin.ok("POST", "sources", new).await["settings"]["recover"], shown);
+    let mut other_key = recover(1);
+    other_key["token"] = "other".into();
+    for change in [recover(2), other_key, Value::Null] {
+        admin.assert_invalid("PATCH", "sources/repo", json!({"recover": change}), "secret", "again").await;
+    }
+    admin.assert_invalid("PATCH", "sources/repo", json!({"secret": SECRET}), "secret", "not a setting").await;
+    for (method, body) in [
+        ("PATCH", json!({"recover": null, "secret": SECRET})),
+        ("PATCH", json!({"verifier": {"preset": "github"}})),
+        ("DELETE", Value::Null),
+    ] {
+        admin.ok("PATCH", "sources/repo", json!({"recover": recover(2), "secret": SECRET})).await;
+        let id = admin.ok("POST", "sources/repo/recover", json!({})).await["request_id"].take();
+        assert_eq!(admin.ok("GET", "sources/repo", Value::Null).await["recovery"]["request_id"], id);
+        assert_eq!(admin.text(kept).await, "2");
+        assert!(!admin.text("select json_agg(sources) from sources").await.contains(SECRET));
+        assert!(admin.ok(method, "sources/repo", body).await["settings"]["recover"].is_null());
+        assert_eq!(admin.text(kept).await, "0");
+        admin.assert_conflict("POST", "sources/repo/recover", json!({}), "no_recovery").await;
+    }
+    let audit = admin.text("select json_agg(audit) from audit").await;
+    assert!(
+        audit.contains("source.recover") && audit.contains(r#""recover": false"#) && !audit.contains(SECRET)
+    );
 }

@@ -1,6 +1,7 @@
 //! Tests the pages that add, set up, edit, delete and restore sources.
 
 use crate::test_app::{As, Browser, Stored, TestApp};
+use hooks_api::recovery::RecoveryReport;
 use hooks_testkit::http::RawResponse;
 use hooks_testkit::until;
 use serde_json::{Value, json};
@@ -245,4 +246,73 @@ async fn source_of_the_file_is_read_only() {
         assert!(!page.contains(&path), "{path}");
         assert_eq!(ada.post(&path, &[("secret", SECRET), ("retention", "7d")]).await.status, 409, "{path}");
     }
+}
+
+#[tokio::test]
+async fn page_turns_recovery_on_requests_a_run_and_shows_its_result() {
+    let ada = Admin::open("").await;
+    ada.add_stripe(SECRET).await;
+    assert_has(&ada.page("/sources/pay").await, &["Recovery is off", "Turn on recovery"]);
+    let (form, key, secret) =
+        ("/sources/pay/settings/recover", ("key", "rk_private"), ("signing_secret", SECRET));
+    let rejected = ada.post(form, &[key]).await.text();
+    assert_has(&rejected, &["signing secret again"]);
+    let page = ada.submit(form, &[key, secret, ("hook", "we_7"), ("every", "")]).await;
+    assert_has(&page, &["Ask Stripe for missed events", "None yet", "we_7"]);
+    assert!(![page, rejected].concat().contains("rk_private"));
+
+    assert_eq!(ada.post("/sources/pay/recover", &[("since_seconds", "3600")]).await.status, 303);
+    assert_has(&ada.page("/sources/pay").await, &["Waiting for ingest"]);
+    let start = "update recoveries set request_id = null where requested_at - request_since = '1h'";
+    ada.app.db.execute(start, &[]).await;
+    assert_has(&ada.page("/sources/pay").await, &["Running"]);
+    let found = json!(RecoveryReport { sent: 2, fetched: 2, ..RecoveryReport::default() });
+    let failed = json!(RecoveryReport { stopped: Some("it got 401".into()), ..RecoveryReport::default() });
+    let end = "update recoveries set result_at = now(), result = $1, ran_at = now(), report = $2";
+    ada.app.db.execute(end, &[&found, &failed]).await;
+    assert_has(&ada.page("/sources/pay").await, &["2 sent, 0 in the log, 2 fetched", "Failed", "got 401"]);
+    let member = ada.app.user("member", "mem@example.com", &["pay"]).await;
+    for path in ["/sources/pay", "/api/sources/pay"] {
+        assert!(!ada.app.get(As::Browser(&member), path).await.text().contains("got 401"));
+    }
+
+    let reject = "insert into rejected_requests (source, verdict, status, certain, reasons, method, target, headers, \
+        body, body_bytes) values ('pay', 'bad_signature', 401, true, '{}', 'POST', '/', '', '', 0)";
+    ada.app.db.execute(reject, &[]).await;
+    assert_has(&ada.page("/sources/pay/rejected/1").await, &[r#"/sources/pay#recovery">Ask Stripe"#]);
+    assert_has(&ada.submit(form, &[secret, ("off", "1")]).await, &["Recovery is off"]);
+}
+
+#[tokio::test]
+async fn deleting_an_overridden_source_leaves_that_of_the_file_unchanged() {
+    let ada = Admin::open("").await;
+    let overridden = r#"insert into sources (name, verifier, expect_every, handshake_opened_at)
+        values ('alpha', '"github"', '1h', '2020-01-01');
+        insert into source_secrets (source, captured, for_renewal, signing, signing_until, recover_key)
+        values ('alpha', 'c', 'r', '{s}', '{null}', 'k')"#;
+    ada.app.db.client().await.batch_execute(overridden).await.expect("inserted");
+    assert_has(&ada.page("/sources/alpha").await, &["Delete the overridden source"]);
+    assert_has(&ada.page("/sources/alpha/delete").await, &["continues unchanged"]);
+    assert!(!ada.submit("/sources/alpha/delete", &[]).await.contains("overrid"));
+    let left = "select from sources, source_secrets
+        where (captured, for_renewal, signing, expect_every) = ('c', 'r', '{}', '1h') and recover_key is null
+            and handshake_opened_at < '2021-01-01'";
+    assert_eq!(ada.app.db.query(left, &[]).await.len(), 1);
+}
+
+#[tokio::test]
+async fn generated_secret_is_shown_despite_errors_after_the_commit() {
+    let ada = Admin::open("").await;
+    let break_later_steps = "alter table samples rename to a; alter table rejected_requests rename to b;
+        alter table source_revision rename change_id to c;
+        create or replace function raise_source_revision() returns trigger language plpgsql as 'begin return new; end';
+        alter table idempotency_keys add check (status is null)";
+    ada.app.db.client().await.batch_execute(break_later_steps).await.expect("altered");
+    let page = ada.submit("/sources", &[("verifier", "github"), ("generate_secret", "1")]).await;
+    assert_has(&page, &["shown only once", "Not every service"]);
+    let headers = [("Idempotency-Key", "1"), ("Content-Type", "application/json")];
+    let (path, body) = ("/api/sources/github/secret", br#"{"generate_secret": true}"#);
+    let changed = ada.app.send(As::Browser(&ada.browser), "POST", path, &headers, body).await.json();
+    assert!(changed["secret"].is_string(), "{changed}");
+    assert_eq!(json!([changed["status"], changed["applied"]]), json!(["active", false]));
 }

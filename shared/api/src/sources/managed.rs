@@ -12,7 +12,7 @@ use utoipa::ToSchema;
 pub const DEFAULT_OVERLAP_SECONDS: u32 = 86_400;
 
 /// Keys of a source that only hooks.yaml may have, because they name files or further credentials.
-const FILE_ONLY: [&str; 3] = ["secret_file", "secrets", "recover"];
+const FILE_ONLY: [&str; 2] = ["secret_file", "secrets"];
 
 /// Defines [`SourceSettings`] and its parser from one list.
 macro_rules! source_settings {
@@ -48,7 +48,7 @@ macro_rules! source_settings {
 
 source_settings! {
     /// The name of a preset such as `github`, a mapping that describes a scheme, or a list of them. Required for a new
-    /// source. A change erases the source's secrets and its `verify_token`.
+    /// source. A change erases the source's secrets, its `verify_token` and `recover`.
     verifier: Value,
     /// How long events are stored, such as `7d` or `forever`.
     retention: String,
@@ -80,6 +80,9 @@ source_settings! {
     reject: Value,
     /// Whether ingest records rejected requests.
     record_rejected: bool,
+    /// Asks GitHub or Stripe for missed events, such as `{"with": "stripe", "key": "rk_…"}`. `api_url` needs hooks.yaml.
+    /// A request replaces the whole mapping. Its `key` or `token` is stored encrypted and never returned.
+    recover: Value,
 }
 
 impl SourceSettings {
@@ -92,7 +95,7 @@ impl SourceSettings {
     }
 }
 
-/// Shows only the names, because `verify_token` is a secret.
+/// Shows only the names, because `verify_token` and `recover` have secrets.
 impl std::fmt::Debug for SourceSettings {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_set().entries(self.to_members().keys()).finish()
@@ -130,6 +133,29 @@ impl NewSource {
             restore: optional(&mut members, "restore")?.unwrap_or(false),
             settings: SourceSettings::parse(members)?,
         })
+    }
+}
+
+/// The body of `PATCH /api/sources/{name}`.
+#[derive(Clone, Default, Serialize, ToSchema, derive_more::Debug)]
+pub struct SourceChange {
+    /// The provider's signing secret. Setting, changing or removing `recover` requires it, if the source has one. It
+    /// replaces all stored secrets at once.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[debug(skip)]
+    pub secret: Option<String>,
+    #[serde(flatten)]
+    pub settings: SourceSettings,
+}
+
+impl SourceChange {
+    /// Reads the members of a request. Only their types are checked.
+    ///
+    /// # Errors
+    /// Names a member that is unknown or has the wrong type, without its value.
+    pub fn parse(mut members: Map<String, Value>) -> Result<Self, FieldError> {
+        let secret = if members.contains_key("recover") { optional(&mut members, "secret")? } else { None };
+        Ok(Self { secret, settings: SourceSettings::parse(members)? })
     }
 }
 

@@ -10,7 +10,7 @@ use std::path::Path;
 /// The limit of a source's settings as JSON, in bytes. Every service keeps those of all sources in memory.
 const MAX_SETTINGS: usize = 16 * 1024;
 /// Keys that need a file, or would store a secret without encryption.
-const FILE_KEYS: [&str; 3] = ["secret_file", "secrets", "recover"];
+const FILE_KEYS: [&str; 2] = ["secret_file", "secrets"];
 const FILE_KEYS_OF_VERIFIER: [&str; 4] = ["secret", "secrets", "key_api", "verify_token"];
 /// Keys that are stored apart from the settings.
 const SEPARATE_KEYS: [&str; 3] = ["verifier", "secret", "verify_token"];
@@ -18,7 +18,8 @@ const USE_THE_FILE: &str = "is not available for a managed source: use hooks.yam
 
 impl Config {
     /// Reads a managed source, with the top-level defaults of this file. `settings` has the keys of a source in the
-    /// file, except `verifier`, `secret` and `verify_token`. The result has no secrets, and its verifier is not compiled.
+    /// file, except `verifier`, `secret` and `verify_token`. The result has no signing secrets, and its verifier is not
+    /// compiled.
     ///
     /// # Errors
     /// All invalid settings, each with its path, such as `retention` or `verifier[0].secret`.
@@ -49,7 +50,7 @@ impl Config {
             defaults: &self.source_defaults,
             folder: Path::new(""),
             with_secrets: false,
-            recovers: false,
+            recovers: true,
         };
         let source = read.source(Table::literal(&members, &errors));
         let errors = errors.into_vec();
@@ -68,6 +69,10 @@ fn reject_keys(settings: &Map<String, Value>, verifier: &Value, errors: &Errors)
         } else if SEPARATE_KEYS.contains(&key) {
             errors.add(key, "is stored apart from the settings: remove it from them");
         }
+    }
+    // It would let an administrator choose where ingest sends requests.
+    if settings.get("recover").is_some_and(|recover| recover.get("api_url").is_some()) {
+        errors.add("recover.api_url", USE_THE_FILE);
     }
     visit("verifier", verifier, &mut |path, key, _| {
         if FILE_KEYS_OF_VERIFIER.contains(&key) {
@@ -131,7 +136,13 @@ mod tests {
             ("a", github(), json!({"retention": "1s"}), "retention", "too short"),
             ("a", github(), json!({"colour": 1}), "colour", "unknown key"),
             ("a", github(), json!({"secret_file": "/etc/passwd"}), "secret_file", "use hooks.yaml"),
-            ("a", github(), json!({"recover": {}}), "recover", "use hooks.yaml"),
+            (
+                "a",
+                github(),
+                json!({"recover": {"with": "stripe", "key": "k", "api_url": "https://a.example"}}),
+                "recover.api_url",
+                "use hooks.yaml",
+            ),
             ("a", github(), json!({"verify_token": "x"}), "verify_token", "stored apart"),
             (
                 "a",

@@ -24,6 +24,11 @@ pub enum Provider {
 }
 
 impl Recover {
+    /// Which member of the mapping `recover` has the credential.
+    pub fn credential_name(recover: &serde_json::Value) -> &'static str {
+        if recover["with"] == "github" && recover["app"].is_null() { "token" } else { "key" }
+    }
+
     /// Checks that events which arrive are recognised as those that the provider lists. `preset` is that of the source's
     /// verifier.
     ///

@@ -115,8 +115,10 @@ pub struct Source {
     pub ack: Option<Value>,
     pub reject: Option<Value>,
     pub record_rejected: bool,
-    /// `None` in services that do not verify signatures.
+    /// For a source of the file, `None` in services that do not verify signatures.
     pub recover: Option<Recover>,
+    /// Whether `recover` is set. Every service knows this.
+    pub has_recover: bool,
     pub(super) skew_window_is_zero: bool,
 }
 
@@ -166,7 +168,7 @@ pub(super) struct Read<'a> {
     pub defaults: &'a Defaults,
     pub folder: &'a Path,
     pub with_secrets: bool,
-    /// Whether this program asks providers for events.
+    /// Whether to read `recover` with its token or key.
     pub recovers: bool,
 }
 
@@ -188,7 +190,7 @@ impl Read<'_> {
             if self.with_secrets { table.text("verify_token").map(Secret::from) } else { None };
         let secret_names = secret_names(&table);
         table.skip(&["secret", "secrets", "secret_file", "verify_token"]);
-        let recover = match self.with_secrets && table.has("recover") {
+        let recover = match (self.with_secrets || self.recovers) && table.has("recover") {
             true => Recover::read(table.table("recover"), self.recovers),
             false => None,
         };
@@ -221,6 +223,7 @@ impl Read<'_> {
             reject: table.value("reject"),
             record_rejected: table.flag("record_rejected").unwrap_or(true),
             recover,
+            has_recover: table.has("recover"),
             skew_window_is_zero: written_skew.is_some_and(|skew| skew.is_zero()),
         };
         if source.expect_every.is_some_and(|every| every < Duration::from_secs(60)) {

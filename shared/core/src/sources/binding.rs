@@ -1,8 +1,10 @@
 //! Encrypts the secrets of a managed source, so that they work only with its name and its verifier. Otherwise somebody
 //! who may edit the verifier could make a handshake sign any text with a stored secret.
+//! Recovery signs what an API returns, so signing secrets also work only with the settings and the key of `recover`.
 
-use crate::Secret;
 use crate::sealed::{Keyring, Location, OpenError};
+use crate::{ExposeSecret as _, Secret};
+use serde_json::Value;
 use sha2::{Digest as _, Sha256};
 
 /// The setting that a secret belongs to.
@@ -10,6 +12,7 @@ use sha2::{Digest as _, Sha256};
 pub enum SecretField {
     Secret,
     VerifyToken,
+    RecoverKey,
 }
 
 impl SecretField {
@@ -18,21 +21,43 @@ impl SecretField {
         match self {
             Self::Secret => "secret",
             Self::VerifyToken => "verify_token",
+            Self::RecoverKey => "recover",
         }
     }
 }
 
-/// The source and the verifier for which secrets are encrypted.
+/// What the stored settings have in place of the key of `recover`. With it, the inspector binds a new signing secret to
+/// a key that it cannot read. Providers' keys are random, so the hash does not reveal them.
+pub fn fingerprint(key: &Secret) -> String {
+    format!("sha256:{}", hex::encode(Sha256::digest(key.expose_secret())))
+}
+
+/// The source and the settings for which secrets are encrypted.
 #[derive(Debug, Clone)]
 pub struct Binding {
     source: String,
     verifier_hash: String,
+    recover_hash: Option<String>,
 }
 
 impl Binding {
     /// `verifier` is the exact text of the column `sources.verifier`.
     pub fn new(source: &str, verifier: &str) -> Self {
-        Self { source: source.to_owned(), verifier_hash: hex::encode(Sha256::digest(verifier)) }
+        Self {
+            source: source.to_owned(),
+            verifier_hash: hex::encode(Sha256::digest(verifier)),
+            recover_hash: None,
+        }
+    }
+
+    /// Adds the stored setting `recover`, if there is one.
+    pub fn with_recover(self, recover: Option<&Value>) -> Self {
+        let hash = |mut recover: Value| {
+            // jsonb reorders the keys.
+            recover.sort_all_objects();
+            hex::encode(Sha256::digest(recover.to_string()))
+        };
+        Self { recover_hash: recover.cloned().map(hash), ..self }
     }
 
     /// Encrypts a secret with the first key.
@@ -43,12 +68,16 @@ impl Binding {
     /// Decrypts a secret.
     ///
     /// # Errors
-    /// If its key is missing, or it was encrypted for another source, field or verifier.
+    /// If its key is missing, or it was encrypted for another source, field, verifier or `recover`.
     pub fn open(&self, keys: &Keyring, field: SecretField, sealed: &[u8]) -> Result<Secret, OpenError> {
         keys.open(sealed, Location { row: &self.source, column: &self.column(field) })
     }
 
     fn column(&self, field: SecretField) -> String {
-        format!("source_secrets.{} {}", field.key(), self.verifier_hash)
+        let column = format!("source_secrets.{} {}", field.key(), self.verifier_hash);
+        match &self.recover_hash {
+            Some(hash) if field != SecretField::VerifyToken => format!("{column} {hash}"),
+            _ => column,
+        }
     }
 }

@@ -12,7 +12,7 @@ mod store;
 #[cfg(test)]
 mod tests;
 
-pub use binding::{Binding, SecretField};
+pub use binding::{Binding, SecretField, fingerprint};
 pub use live::LiveSources;
 pub use snapshot::{Entry, Snapshot};
 

@@ -1,7 +1,8 @@
 //! Turns the row of one managed source into its entry. Whatever is wrong with a row affects no other.
 
 use super::store::Definition;
-use super::{Binding, Entry, SecretField};
+use super::{Binding, Entry, SecretField, fingerprint};
+use crate::ExposeSecret as _;
 use crate::config::{Config, Managed, Source};
 use crate::db::FromRow as _;
 use crate::sealed::{KEYS_VARIABLE, Keyring};
@@ -80,7 +81,7 @@ impl Definition {
             previous_secret_until: self.expiries(inputs.now).max(),
             has_verify_token: self.has_verify_token,
         });
-        let binding = Binding::new(&self.name, &self.verifier);
+        let binding = Binding::new(&self.name, &self.verifier).with_recover(settings.get("recover"));
         let open = |field: SecretField, sealed: &[u8]| {
             let error = |message: String| vec![FieldError::new(field.key(), message)];
             let missing =
@@ -95,6 +96,13 @@ impl Definition {
             valid.map(|(sealed, _)| open(SecretField::Secret, sealed)).collect::<Result<_, _>>()?;
         source.verify_token =
             self.verify_token.as_deref().map(|sealed| open(SecretField::VerifyToken, sealed)).transpose()?;
+        if let Some(recover) = &mut source.recover {
+            // The settings have the fingerprint. Without the matching key, only recovery fails.
+            let key =
+                self.recover_key.as_deref().and_then(|sealed| open(SecretField::RecoverKey, sealed).ok());
+            recover.credential =
+                key.filter(|key| fingerprint(key) == recover.credential.expose_secret()).unwrap_or_default();
+        }
         Ok(source)
     }
 }

@@ -11,7 +11,7 @@ crate::statements! {
     /// The managed sources named $1.
     pub(super) DEFINITIONS =
         "select name, version, verifier, settings, deleted_at is not null as is_deleted, secrets_until,
-             has_verify_token, null::bytea[] as signing, null::bytea as verify_token
+             has_verify_token, null::bytea[] as signing, null::bytea as verify_token, null::bytea as recover_key
          from hooks_relay.managed_sources
          where name = any($1)";
     pub(super) DEFINITIONS_WITH_SECRETS = include_str!("definitions_with_secrets.sql");
@@ -30,7 +30,7 @@ pub(super) struct Version {
     pub version: Uuid,
 }
 
-/// A managed source as it is stored. `signing` and `verify_token` are None in services that may not read them.
+/// A managed source as it is stored. The secrets are None in services that may not read them.
 #[derive(Debug, FromRow)]
 pub(super) struct Definition {
     pub name: String,
@@ -42,4 +42,5 @@ pub(super) struct Definition {
     pub has_verify_token: bool,
     pub signing: Option<Vec<Vec<u8>>>,
     pub verify_token: Option<Vec<u8>>,
+    pub recover_key: Option<Vec<u8>>,
 }

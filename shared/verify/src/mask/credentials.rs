@@ -55,8 +55,10 @@ pub(crate) fn scheme_headers(verifier: &Value) -> Vec<String> {
     let mut selectors = Vec::new();
     for Table { map, .. } in plan::tables(verifier) {
         let time = map.get("timestamp").and_then(|table| table.get("from"));
-        let targets =
-            ["signature", "from", "id", "id_join"].map(|key| map.get(key)).into_iter().chain([time]);
+        let targets = ["signature", "from", "id", "id_join", "id_join_fallback"]
+            .map(|key| map.get(key))
+            .into_iter()
+            .chain([time]);
         selectors.extend(targets.flat_map(owned_texts).filter_map(|text| Selector::parse(&text).ok()));
         for template in owned_texts(map.get("signed")).iter().filter_map(|text| Template::parse(text).ok()) {
             selectors.extend(template.fields().cloned());

@@ -49,6 +49,7 @@ pub(crate) struct Scheme {
     pub(crate) open_texts: OpenTexts,
     id: Vec<Selector>,
     id_join: Vec<Selector>,
+    id_join_fallback: Vec<Selector>,
     id_with_event_type: bool,
     duplicate_policy: DuplicatePolicy,
     has_one_time_token: bool,
@@ -104,6 +105,7 @@ impl Scheme {
             open_texts,
             id: id.clone(),
             id_join: fields.parsed("id_join", Selector::parse),
+            id_join_fallback: fields.parsed("id_join_fallback", Selector::parse),
             id_with_event_type: fields.flag("id_with_event_type", false),
             duplicate_policy: duplicate_policy.unwrap_or_default(),
             unique_bodies: fields.flag("unique_bodies", false),
@@ -254,12 +256,18 @@ impl Scheme {
 
     pub(crate) fn read(&self, view: &View<'_>, timestamp: Option<OffsetDateTime>) -> Verified {
         let event_type = self.event_type(view);
+        let join = |parts: &[Selector]| -> Vec<String> {
+            let parts = parts.iter().map(|selector| selector.peek(view).map(|id| id_text(&id)));
+            parts.collect::<Option<_>>().unwrap_or_default()
+        };
         let mut ids: Vec<String> = if self.id_join.is_empty() {
             selector::peek_first(&self.id, view).iter().map(|id| id_text(id)).collect()
         } else {
-            let parts = self.id_join.iter().map(|selector| selector.peek(view).map(|id| id_text(&id)));
-            parts.collect::<Option<_>>().unwrap_or_default()
+            join(&self.id_join)
         };
+        if ids.is_empty() {
+            ids = join(&self.id_join_fallback);
+        }
         let delivery_id = (!ids.is_empty()).then(|| ids.join("/"));
         let dedupe = if !ids.is_empty() {
             ids.extend(self.id_with_event_type.then(|| event_type.clone().unwrap_or_default()));

@@ -141,6 +141,7 @@ fn configured() -> impl Strategy<Value = Value> {
         "max_age",
         "id",
         "id_join",
+        "id_join_fallback",
         "duplicates",
         "event_type",
         "require",

@@ -6,7 +6,8 @@ use crate::output::printable;
 use anyhow::Result;
 use hooks_api::ErrorCode;
 use hooks_api::push::{FilterPreview, FilterPreviewQuery};
-use hooks_api::sources::{ChangedSource, NewSource, NewSourceSecret, SourceSettings};
+use hooks_api::recovery::{Recovery, RecoveryRequest, RequestedRecovery};
+use hooks_api::sources::{ChangedSource, NewSource, NewSourceSecret, SourceChange, SourceDetail};
 use hooks_api::sources::{Listener, ListenerQuery, RejectedRequest, RejectedRequestDetail, Source};
 use reqwest::Method;
 
@@ -40,8 +41,8 @@ impl Inspector {
         }
     }
 
-    pub async fn update_source(&self, name: &str, settings: &SourceSettings) -> Result<ChangedSource> {
-        self.patch(self.url(&["api", "sources", name]), settings, &about(name)).await
+    pub async fn update_source(&self, name: &str, change: &SourceChange) -> Result<ChangedSource> {
+        self.patch(self.url(&["api", "sources", name]), change, &about(name)).await
     }
 
     pub async fn set_source_secret(&self, name: &str, new: &NewSourceSecret) -> Result<ChangedSource> {
@@ -51,6 +52,15 @@ impl Inspector {
     pub async fn delete_source(&self, name: &str) -> Result<ChangedSource> {
         let request = self.api_request(Method::DELETE, self.url(&["api", "sources", name]))?;
         self.parse(self.send(request, &about(name)).await?).await
+    }
+
+    pub async fn request_recovery(&self, name: &str, request: &RecoveryRequest) -> Result<RequestedRecovery> {
+        self.post(self.url(&["api", "sources", name, "recover"]), request, &about(name)).await
+    }
+
+    pub async fn recovery(&self, name: &str) -> Result<Recovery> {
+        let source: SourceDetail = self.get(self.url(&["api", "sources", name]), &about(name)).await?;
+        Ok(source.recovery.unwrap_or_default())
     }
 
     pub async fn listeners(&self, source: &str) -> Result<Vec<Listener>> {

@@ -23,7 +23,7 @@ pub fn finding(source: &SourceSummary) -> Option<Finding> {
         let detail = format!(
             "{name}: hooks.yaml overrides the managed source of this name, whose settings and secrets are not used"
         );
-        return Some(Finding::warning("sources", detail));
+        return Some(Finding::warning("sources", detail).command(format!("hooksctl sources rm {name}")));
     }
     match source.status? {
         SourceStatus::Invalid => {

@@ -2,7 +2,7 @@
 
 use super::report;
 use super::settings::{NewSecret, Settings};
-use crate::args::Global;
+use crate::args::{Global, value};
 use crate::client::Inspector;
 use crate::error::CommandError;
 use crate::output::confirm::{confirm, prompt};
@@ -10,8 +10,10 @@ use crate::output::fields::time;
 use crate::output::{counted, note, printable};
 use anyhow::{Context as _, Result};
 use hooks_api::push::BulkCancel;
-use hooks_api::sources::{ManagedBy, NewSource, NewSourceSecret, SourceStatus};
+use hooks_api::sources::{ManagedBy, NewSource, NewSourceSecret, SourceChange, SourceStatus};
+use hooks_core::ExposeSecret as _;
 use hooks_core::config::parse_duration;
+use std::path::PathBuf;
 use std::time::Duration;
 
 /// Add a source for a provider
@@ -21,6 +23,9 @@ use std::time::Duration;
 ///
 /// If the provider shows its secret only after you enter the URL, add the source without one. It responds with 503
 /// until you run `sources set-secret`.
+///
+/// You need hooks.yaml for outboxes, a verifier with secrets of its own (to fetch Plaid's keys), and recovery from GitHub
+/// Enterprise Server.
 ///
 /// Talks to: the inspector.
 #[derive(Debug, clap::Args)]
@@ -75,14 +80,38 @@ pub struct UpdateArgs {
     /// Restore the default of a setting
     #[arg(long, value_name = "KEY")]
     unset: Vec<String>,
+    /// Signing secret, to change recovery; - for stdin
+    ///
+    /// Setting, changing or removing `recover` needs the source's secret again. It replaces all stored secrets at once.
+    #[arg(long, value_name = "FILE")]
+    secret_file: Option<PathBuf>,
 }
 
 pub async fn update(global: &Global, args: UpdateArgs) -> Result<()> {
     let settings = args.settings.read(args.verifier.as_deref(), &args.unset)?;
+    if args.secret_file.is_some() && settings.recover.is_none() {
+        return Err(CommandError::usage(
+            "--secret-file only goes with a change of `recover`: use `sources set-secret`",
+        )
+        .into());
+    }
     if settings.to_members().is_empty() {
         return Err(CommandError::usage("nothing to change: give at least one option; see --help").into());
     }
-    let updated = global.inspector()?.update_source(&args.name, &settings).await?;
+    let secret = args.secret_file.as_deref().map(value::secret_file).transpose()?;
+    let change = SourceChange { secret: secret.map(|secret| secret.expose_secret().to_owned()), settings };
+    let inspector = global.inspector()?;
+    let keeps_secret = change.secret.is_none() && change.settings.verifier.is_none();
+    if change.settings.recover.is_some() && keeps_secret {
+        let source = inspector.source(&args.name).await?;
+        if (source.managed_by, source.status) == (ManagedBy::Api, SourceStatus::Active) {
+            return Err(CommandError::usage(
+                "a change of `recover` needs the signing secret again: add --secret-file",
+            )
+            .into());
+        }
+    }
+    let updated = inspector.update_source(&args.name, &change).await?;
     let needs_secret = updated.source.status == SourceStatus::NeedsSecret;
     let step = report::next_step(&updated.source).filter(|_| needs_secret);
     report::print(global, &updated, "Updated", step.as_slice())
@@ -187,6 +216,7 @@ async fn cancel_undelivered(inspector: &Inspector, source: &str, dry_run: bool) 
 /// Delete a managed source
 ///
 /// Erases its secrets. Its URL then responds with 404. Its events stay readable, and pending deliveries finish.
+/// If hooks.yaml overrides the source, the one in the file continues unchanged.
 ///
 /// Talks to: the inspector.
 #[derive(Debug, clap::Args)]
@@ -201,6 +231,12 @@ pub struct RemoveArgs {
 pub async fn remove(global: &Global, args: RemoveArgs) -> Result<()> {
     let inspector = global.inspector()?;
     let source = inspector.source(&args.name).await?;
+    if source.overrides_managed {
+        note("hooks.yaml overrides this managed source. The source in the file continues unchanged.");
+        confirm(args.yes, "Delete the managed source and erase its secrets?")?;
+        let deleted = inspector.delete_source(&args.name).await?;
+        return report::print(global, &deleted, "Deleted the overridden source", &[]);
+    }
     // For any other source, the inspector explains why it cannot be deleted.
     if source.managed_by == ManagedBy::Api && source.status != SourceStatus::Deleted {
         let subscriptions = counted(source.push_subscriptions, "push subscription", "push subscriptions");

@@ -4,8 +4,8 @@ use crate::args::value;
 use crate::error::CommandError;
 use hooks_api::sources::SourceSettings;
 use hooks_core::ExposeSecret as _;
-use hooks_core::config::parse_yaml;
-use serde_json::{Map, Value};
+use hooks_core::config::{Recover, parse_yaml};
+use serde_json::{Map, Value, json};
 use std::path::PathBuf;
 
 /// The settings of a source, except its verifier.
@@ -25,6 +25,18 @@ pub struct Settings {
     #[arg(long, value_name = "TOKEN")]
     #[debug(skip)]
     verify_token: Option<String>,
+    /// Ask stripe or github for missed events
+    ///
+    /// GitHub needs a YAML mapping: '{with: github, repository: acme/shop, hook: 123}'.
+    #[arg(long, value_name = "PROVIDER", requires = "recover_key")]
+    #[debug(skip)]
+    recover: Option<String>,
+    /// API key or token for --recover
+    ///
+    /// KEY is @FILE, env:NAME, or a text, which others on this machine can see.
+    #[arg(long, value_name = "KEY", requires = "recover")]
+    #[debug(skip)]
+    recover_key: Option<String>,
     /// Set another setting, such as paused=true
     ///
     /// KEY and VALUE are written as in hooks.yaml: dedupe_window=1h, 'methods=[POST, PUT]'. Repeat the option for more
@@ -44,6 +56,7 @@ impl Settings {
             ("retention", self.retention.clone().map(Value::from)),
             ("public_url", self.public_url.clone().map(Value::from)),
             ("verify_token", token.map(Value::from)),
+            ("recover", self.recover()?),
         ];
         let named = named.into_iter().filter_map(|(key, value)| Some(Ok((key, value?))));
         let defaults = unset.iter().map(|key| Ok((key.as_str(), Value::Null)));
@@ -58,6 +71,18 @@ impl Settings {
             return Err(CommandError::usage("`secret` is not a setting: use --secret-file"));
         }
         SourceSettings::parse(members).map_err(|error| CommandError::usage(error.to_string()))
+    }
+
+    fn recover(&self) -> Result<Option<Value>, CommandError> {
+        let (Some(text), Some(key)) = (&self.recover, &self.recover_key) else { return Ok(None) };
+        let mut recover = match parse_yaml(text) {
+            Ok(Value::String(provider)) => json!({"with": provider}),
+            Ok(mapping @ Value::Object(_)) => mapping,
+            _ => return Err(CommandError::usage("--recover needs `stripe` or a YAML mapping; see --help")),
+        };
+        let name = Recover::credential_name(&recover);
+        recover[name] = value::read("--recover-key", key)?.into();
+        Ok(Some(recover))
     }
 }
 

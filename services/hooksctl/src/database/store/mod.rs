@@ -97,32 +97,22 @@ hooks_core::statements! {
              - coalesce(current_setting('reserved_connections', true)::int, 0))::bigint as allowed,
          (select count(*) from hooks_relay.outboxes) as outboxes
          from pg_database where datname = current_database()";
-    /// Requests a run of ingest that recovers the events of source $1 since $3 seconds ago. $4 only counts them.
-    pub REQUEST_RECOVERY =
-        "update hooks_relay.recoveries
-         set request_id = $2, request_since = clock_timestamp() - $3::float8 * interval '1 second', request_dry_run = $4
-         where source = $1";
     /// Sources whose last recovery failed. Ingest runs it at least once a day.
     pub FAILED_RECOVERIES =
         "select source, problem
          from hooks_relay.recoveries
          where problem is not null and ran_at > now() - interval '25 hours'
          order by source";
-    /// Whether the request $2 still waits for ingest, and its result.
-    pub RECOVERY_RESULT =
-        "select request_id is not distinct from $2 as waiting, case when result_request_id = $2
-             then result end as result
-         from hooks_relay.recoveries
-         where source = $1";
     pub WITHDRAW_RECOVERY =
         "update hooks_relay.recoveries
-         set request_id = null
+         set request_id = null, requested_at = null
          where source = $1 and request_id = $2";
     pub CAPTURED_SECRET = include_str!("captured_secret.sql");
     pub RECORD_SECRET_SHOWN = include_str!("record_secret_shown.sql");
     /// The secrets of all sources, to encrypt them again.
     pub SOURCE_SECRETS =
-        "select k.source, k.captured, k.for_renewal, k.signing, k.verify_token, s.verifier,
+        "select k.source, k.captured, k.for_renewal, k.signing, k.verify_token, k.recover_key, s.verifier,
+             s.settings -> 'recover' as recover,
              array(select coalesce(until > now(), true) from unnest(k.signing_until) until) as is_valid
          from hooks_relay.source_secrets k left join hooks_relay.sources s on s.name = k.source
          order by k.source";
@@ -131,11 +121,11 @@ hooks_core::statements! {
         "update hooks_relay.source_secrets
          set captured = $2, for_renewal = $3
          where source = $1 and (captured, for_renewal) is not distinct from ($4, $5)";
-    /// The same for the secrets and the verify token of a managed source.
+    /// The same for the secrets, the verify token and the key for recovery of a managed source.
     pub RESEAL_MANAGED =
         "update hooks_relay.source_secrets
-         set signing = $2, verify_token = $3
-         where source = $1 and (signing, verify_token) is not distinct from ($4, $5)";
+         set signing = $2, verify_token = $3, recover_key = $4
+         where source = $1 and (signing, verify_token, recover_key) is not distinct from ($5, $6, $7)";
     pub PUSH_SECRETS =
         "select id, secret, previous_secret, encrypted_settings from hooks_relay.push_subscriptions
          where deleted_at is null order by id";

@@ -44,16 +44,24 @@ where
     // `work` takes its own connection. If each request held two, the pool could deadlock.
     drop(db);
     let response = work.await;
-    let db = context.connection().await?;
-    match &response {
-        Ok(done) => {
-            if let Body::Whole(bytes) = &done.body {
-                let text = Secret::from(String::from_utf8_lossy(bytes).into_owned());
-                let sealed = ring.seal(&text, LOCATION);
-                http::idempotency::store::finish(&db, &key_hash, i32::from(done.status), &sealed).await?;
-            }
+    let stored = match &response {
+        Ok(Response { status, body: Body::Whole(bytes), .. }) => {
+            let text = Secret::from(String::from_utf8_lossy(bytes).into_owned());
+            Some((i32::from(*status), ring.seal(&text, LOCATION)))
         }
-        Err(_) => http::idempotency::store::forget(&db, &key_hash).await?,
+        Ok(_) => return response,
+        Err(_) => None,
+    };
+    let remember = async {
+        let db = context.state.connection().await?;
+        match stored {
+            Some((status, sealed)) => store::finish(&db, &key_hash, status, &sealed).await,
+            None => store::forget(&db, &key_hash).await,
+        }
+    };
+    // The work is committed, and its response may have the only copy of a secret.
+    if let Err(error) = remember.await {
+        log::warn!("cannot store the result for an Idempotency-Key: {error}");
     }
     response
 }

@@ -3,7 +3,7 @@
 use crate::http::error::Error;
 use crate::http::{Created, Json, Members, RequestContext};
 use crate::sources::managed;
-use hooks_api::sources::{ChangedSource, NewSource, NewSourceSecret, SourceSettings};
+use hooks_api::sources::{ChangedSource, NewSource, NewSourceSecret, SourceChange};
 
 pub async fn create(
     context: RequestContext,
@@ -14,12 +14,12 @@ pub async fn create(
 
 pub async fn update(
     context: RequestContext,
-    Members(members, _): Members<SourceSettings>,
+    Members(members, _): Members<SourceChange>,
 ) -> Result<Json<ChangedSource>, Error> {
     if members.is_empty() {
         return Err(Error::invalid("the body has no setting: send at least one, such as `retention`"));
     }
-    Ok(Json(managed::update(&context, context.param("name"), SourceSettings::parse(members)?).await?))
+    Ok(Json(managed::update(&context, context.param("name"), SourceChange::parse(members)?).await?))
 }
 
 pub async fn set_secret(

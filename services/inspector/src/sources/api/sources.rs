@@ -7,6 +7,7 @@ use crate::sources::store;
 use crate::sources::store::managed::StoredSource;
 use crate::sources::store::samples;
 use crate::sources::store::sources::Head;
+use hooks_api::recovery::Recovery;
 use hooks_api::sources::{
     Listener, ListenerQuery, ManagedBy, SecretRenewal, Source, SourceDetail, SourceSettings, SourceStatus,
     TURNED_OFF,
@@ -72,7 +73,7 @@ fn view(
     let (status, reason) = status(context, name, stored);
     let is_admin = context.caller.is_admin();
     let settings =
-        stored.filter(|_| is_admin).and_then(|stored| SourceSettings::parse(stored.members()).ok());
+        stored.filter(|_| is_admin).and_then(|stored| SourceSettings::parse(stored.shown_members()).ok());
     let overlap_end = configured.and_then(|source| source.managed.as_ref()?.previous_secret_until);
     Source {
         name: name.to_owned(),
@@ -134,6 +135,33 @@ pub async fn describe(context: &RequestContext, name: &str) -> Result<Source, Er
     found.ok_or(Error::NotFound("source"))
 }
 
+/// A source as the current transaction has saved it. The snapshot does not have that change, so the row decides the
+/// status. `takes_secret` says whether a verifier needs a secret.
+pub async fn describe_saved(
+    context: &RequestContext,
+    db: &Connection,
+    name: &str,
+    takes_secret: fn(&serde_json::Value) -> bool,
+) -> Result<Source, Error> {
+    let stored = store::managed::list(db, Some(name)).await?.pop();
+    let head = store::sources::select_heads(db, Some(name)).await?.pop();
+    let source = view(context, name, stored.as_ref(), head.as_ref(), None);
+    let Some(stored) = stored else { return Ok(source) };
+    let verifier = stored.members().remove("verifier").unwrap_or_default();
+    let status = match stored.is_deleted {
+        true => SourceStatus::Deleted,
+        false if !stored.has_secret && takes_secret(&verifier) => SourceStatus::NeedsSecret,
+        false => SourceStatus::Active,
+    };
+    Ok(Source {
+        status,
+        configured: !stored.is_deleted,
+        paused: stored.settings["paused"] == true,
+        verifier: verifier.as_str().map(str::to_owned),
+        ..source
+    })
+}
+
 async fn select(context: &RequestContext, only: Option<&str>) -> Result<Vec<Source>, Error> {
     let db = context.connection().await?;
     let heads = store::sources::select_heads(&db, only).await?;
@@ -163,7 +191,20 @@ pub async fn show(context: RequestContext) -> Result<Json<SourceDetail>, Error> 
     let handshakes = store::sources::handshakes(&db, name).await?;
     let day_ago = OffsetDateTime::now_utc() - Duration::DAY;
     let taken = samples::read(&db, "sequence", name, day_ago).await?;
-    Ok(Json(SourceDetail { source, handshakes, rate: rates(&taken) }))
+    let recovery = last_runs(&context, &db, name).await?;
+    Ok(Json(SourceDetail { source, handshakes, rate: rates(&taken), recovery }))
+}
+
+/// None without `recover`, and for members.
+pub async fn last_runs(
+    context: &RequestContext,
+    db: &Connection,
+    name: &str,
+) -> Result<Option<Recovery>, Error> {
+    if !context.caller.is_admin() || !context.state.recovers(name) {
+        return Ok(None);
+    }
+    Ok(Some(hooks_core::recovery::state(db, name).await?))
 }
 
 /// Lets the provider set or replace its secret for a while.

@@ -4,7 +4,8 @@ use crate::http::error::Error;
 use crate::sources::store::managed::StoredSource;
 use hooks_api::sources::SourceSettings;
 use hooks_api::{ErrorCode, FieldError};
-use hooks_core::config::{Source, check_name};
+use hooks_core::config::{Recover, Source, check_name};
+use hooks_core::sources::fingerprint;
 use hooks_core::{Config, Secret};
 use hooks_verify::{SecretOrigin, Settings, SettingsError, Verifier, can_sign, preset};
 use serde_json::{Map, Value};
@@ -70,14 +71,16 @@ fn read_secret(field: &str, text: &str) -> Result<Secret, FieldError> {
 
 /// A source as it will be stored.
 pub(super) struct Draft {
-    /// Without secrets.
+    /// Without signing secrets.
     pub source: Source,
     /// The text to which secrets are bound. It changes only if the verifier's meaning as JSON does.
     pub verifier_text: String,
-    /// Without the verifier and `verify_token`.
+    /// Without the verifier and `verify_token`. `recover` has the fingerprint of its key.
     pub settings: Map<String, Value>,
     /// `None` keeps the stored token, and `Some(None)` erases it.
     pub new_verify_token: Option<Option<Secret>>,
+    /// The same for the key of `recover`.
+    pub new_recover_key: Option<Option<Secret>>,
     has_verify_token: bool,
 }
 
@@ -103,11 +106,19 @@ impl Draft {
         let missing =
             "is missing: set it to a preset such as `github`, or to a mapping that describes the scheme";
         let verifier = settings.remove("verifier").ok_or_else(|| FieldError::new("verifier", missing))?;
+        let unchanged = stored.filter(|_| old_verifier.as_ref() == Some(&verifier));
+        if unchanged.is_none() && change.recover.is_none() {
+            // A new verifier erases its key.
+            settings.remove("recover");
+        }
         let source = config.read_managed(name, &verifier, &settings).map_err(first)?;
         if let Some(old) = &old_verifier {
             check_same_kind(old, &source)?;
         }
-        let unchanged = stored.filter(|_| old_verifier.as_ref() == Some(&verifier));
+        let new_recover_key = match change.recover {
+            Some(_) => Some(settings.get_mut("recover").map(take_key).transpose()?),
+            None => None,
+        };
         let token =
             |text: &Option<String>| text.as_deref().map(|text| read_secret("verify_token", text)).transpose();
         let new_verify_token = change.verify_token.as_ref().map(token).transpose()?;
@@ -118,6 +129,7 @@ impl Draft {
             settings,
             has_verify_token: new_verify_token.as_ref().map_or(keeps_token, Option::is_some),
             new_verify_token,
+            new_recover_key,
         })
     }
 
@@ -171,8 +183,19 @@ impl Draft {
         let field = |error: SettingsError| FieldError::new(error.key, error.message);
         let compiled =
             Verifier::compile(&settings).map_err(|errors| first(errors.into_iter().map(field).collect()))?;
+        if let Some(recover) = &self.source.recover {
+            recover.check(compiled.verifier.preset()).map_err(|error| error.within("recover"))?;
+        }
         Ok(Checked { secret, warnings: compiled.warnings })
     }
+}
+
+/// Replaces the key in a valid `recover` with its fingerprint, and returns the key.
+fn take_key(recover: &mut Value) -> Result<Secret, FieldError> {
+    let name = Recover::credential_name(recover);
+    let key = read_secret(&format!("recover.{name}"), recover[name].as_str().unwrap_or_default())?;
+    recover[name] = fingerprint(&key).into();
+    Ok(key)
 }
 
 /// Subscriptions and tokens depend on whether a source's events are webhooks or published.

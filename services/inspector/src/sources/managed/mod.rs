@@ -8,13 +8,14 @@ mod rollout;
 
 pub use checks::{SecretUse, secret_use};
 
-use super::api::sources::describe;
+use super::api::sources::{describe, describe_saved};
 use super::store::managed::{self as store, StoredSource};
 use crate::http::RequestContext;
 use crate::http::error::Error;
-use checks::{Draft, SecretRequest};
+use checks::{Checked, Draft, SecretRequest};
 use hooks_api::sources::{
-    ChangedSource, DEFAULT_OVERLAP_SECONDS, NewSource, NewSourceSecret, SourceSettings, SourceStatus,
+    ChangedSource, DEFAULT_OVERLAP_SECONDS, NewSource, NewSourceSecret, SourceChange, SourceSettings,
+    SourceStatus,
 };
 use hooks_api::{ErrorCode, FieldError};
 use hooks_core::audit::{self, Entry};
@@ -70,8 +71,11 @@ pub async fn create(context: &RequestContext, mut new: NewSource) -> Result<Chan
         if let Some(secret) = &checked.secret {
             add_secret(context, db, &draft, secret, 0).await?;
         }
-        let details =
+        let mut details =
             json!({"preset": draft.source.verifier.as_str(), "secret_set": checked.secret.is_some()});
+        if draft.source.has_recover {
+            details["recover"] = json!(true);
+        }
         Ok(Change {
             action: if is_restored { "source.restore" } else { "source.create" },
             details: Some(details),
@@ -82,8 +86,8 @@ pub async fn create(context: &RequestContext, mut new: NewSource) -> Result<Chan
     .await
 }
 
-/// Changes some settings. A new verifier erases the secrets, which are bound to the old one. Of a deleted source, only
-/// `retention` can change.
+/// Changes some settings. A new verifier erases the secrets, which are bound to the old one. They are also bound to
+/// `recover`, so that needs the secret again. Of a deleted source, only `retention` can change.
 ///
 /// # Errors
 /// [`Error::Invalid`] names the field. [`Error::Conflict`] if the source is in hooks.yaml or deleted, or would change to
@@ -91,7 +95,7 @@ pub async fn create(context: &RequestContext, mut new: NewSource) -> Result<Chan
 pub async fn update(
     context: &RequestContext,
     name: &str,
-    change: SourceSettings,
+    SourceChange { secret, settings: change }: SourceChange,
 ) -> Result<ChangedSource, Error> {
     let config = &context.state.config;
     check_managed(context, name)?;
@@ -102,6 +106,10 @@ pub async fn update(
         if let Some(retention) = &change.retention {
             details["retention"] = json!(retention);
         }
+        if let Some(recover) = &change.recover {
+            details["recover"] = json!(recover.is_some());
+            details["secret_set"] = json!(secret.is_some());
+        }
         let mut done = Change { action: "source.update", details: Some(details), ..Change::default() };
         let Some(stored) = find(db, name).await? else {
             if names != ["retention"] {
@@ -111,19 +119,41 @@ pub async fn update(
             return Ok(done);
         };
         let draft = Draft::read(config, name, Some(&stored), &change)?;
-        done.warnings = draft.check(config, SecretRequest::None)?.warnings;
-        if draft.verifier_text != stored.verifier {
-            store::erase_secrets(db, name).await?;
-            if stored.has_secret {
-                done.warnings.push(
-                    "the verifier has changed, so its secrets were erased: set the secret again".into(),
-                );
-            }
-        }
-        save(context, db, &draft).await?;
+        done.warnings = replace(context, db, &stored, &draft, secret.as_deref()).await?;
         Ok(done)
     })
     .await
+}
+
+/// Saves a changed source, and leaves it no secret that is bound to other settings. Returns the warnings.
+async fn replace(
+    context: &RequestContext,
+    db: &Connection,
+    stored: &StoredSource,
+    draft: &Draft,
+    secret: Option<&str>,
+) -> Result<Vec<String>, Error> {
+    let Checked { secret, mut warnings } =
+        draft.check(&context.state.config, SecretRequest::read(secret, false)?)?;
+    let (old_recover, lacks_secret) = (stored.settings.get("recover"), stored.has_secret && secret.is_none());
+    if draft.verifier_text != stored.verifier {
+        store::erase_secrets(db, &stored.name).await?;
+        if lacks_secret {
+            warnings
+                .push("the verifier has changed, so its secrets were erased: set the secret again".into());
+        }
+        if old_recover.is_some() && draft.new_recover_key.is_none() {
+            warnings.push("the verifier has changed, so `recover` was removed: set it again".into());
+        }
+    } else if lacks_secret && old_recover != draft.settings.get("recover") {
+        let message = "is required to change `recover`: enter the source's signing secret again";
+        return Err(FieldError::new("secret", message).into());
+    }
+    save(context, db, draft).await?;
+    if let Some(secret) = &secret {
+        add_secret(context, db, draft, secret, 0).await?;
+    }
+    Ok(warnings)
 }
 
 /// Adds a secret. The earlier ones stay valid for the overlap at most.
@@ -164,17 +194,23 @@ pub async fn set_secret(
     .await
 }
 
-/// Deletes a source and erases its secrets. Its events stay, and its pending deliveries finish.
+/// Deletes a source and erases its secrets. Its events stay, and its pending deliveries finish. If hooks.yaml
+/// overrides the source, that of the file continues unchanged.
 ///
 /// # Errors
-/// [`Error::Conflict`] if the source is in hooks.yaml or already deleted.
+/// [`Error::Conflict`] if the source is only in hooks.yaml, or already deleted.
 pub async fn delete(context: &RequestContext, name: &str) -> Result<ChangedSource, Error> {
-    check_managed(context, name)?;
     commit(context, name, async |db| {
+        let done = Change { action: "source.delete", ..Change::default() };
+        if context.state.config.file_sources().contains_key(name) && store::find(db, name).await?.is_some() {
+            store::delete_overridden(db, name).await?;
+            return Ok(Change { details: Some(json!({"overridden": true})), ..done });
+        }
+        check_managed(context, name)?;
         let repeated = || Error::conflict(ErrorCode::SourceDeleted, format!("`{name}` is already deleted"));
         find(db, name).await?.ok_or_else(repeated)?;
         store::delete(db, name).await?;
-        Ok(Change { action: "source.delete", ..Change::default() })
+        Ok(done)
     })
     .await
 }
@@ -186,20 +222,26 @@ async fn commit(
     work: impl AsyncFnOnce(&Connection) -> Result<Change, Error>,
 ) -> Result<ChangedSource, Error> {
     let db = context.connection().await?;
-    let (change, revision) = transaction(&db, async {
+    let (change, saved, revision) = transaction(&db, async {
         store::lock(&db).await?;
         let mut change = work(&db).await?;
         let entry = Entry::new(change.action, format!("source:{name}")).details(change.details.take());
         audit::record(&db, &context.actor(), entry).await?;
-        Ok::<_, Error>((change, store::revision(&db).await?))
+        let saved =
+            describe_saved(context, &db, name, |verifier| secret_use(verifier) != SecretUse::None).await?;
+        Ok::<_, Error>((change, saved, store::revision(&db).await?))
     })
     .await?;
-    context.state.live_sources.reload_on(&db).await?;
-    // Waiting must not hold a connection that the inspector needs to report its own revision.
-    drop(db);
-    let is_reported = rollout::wait(&context.state, revision).await;
-    let context = RequestContext { state: context.state.current(), ..context.clone() };
-    let source = describe(&context, name).await?;
+    let roll_out = async {
+        context.state.live_sources.reload_on(&db).await?;
+        // Waiting must not hold a connection that the inspector needs to report its own revision.
+        drop(db);
+        let is_reported = rollout::wait(&context.state, revision).await;
+        let context = RequestContext { state: context.state.current(), ..context.clone() };
+        Ok::<_, Error>((describe(&context, name).await?, is_reported))
+    };
+    // The change is committed, and the response has the only copy of a generated secret.
+    let (source, is_reported) = roll_out.await.unwrap_or((saved, false));
     Ok(ChangedSource {
         // An ingest that cannot decrypt the secret also reports the revision.
         applied: is_reported && source.status != SourceStatus::Invalid,
@@ -289,6 +331,11 @@ async fn change_last_retention(
 
 async fn save(context: &RequestContext, db: &Connection, draft: &Draft) -> Result<(), Error> {
     store::save(db, &draft.source, &draft.verifier_text, &draft.settings).await?;
+    if let Some(key) = &draft.new_recover_key {
+        let sealed =
+            key.as_ref().map(|key| seal(context, draft, SecretField::RecoverKey, key)).transpose()?;
+        store::set_recover_key(db, &draft.source.name, sealed.as_deref()).await?;
+    }
     if let Some(token) = &draft.new_verify_token {
         let sealed =
             token.as_ref().map(|token| seal(context, draft, SecretField::VerifyToken, token)).transpose()?;
@@ -325,5 +372,7 @@ fn seal(
         .keyring
         .as_ref()
         .ok_or_else(|| Error::unprocessable(ErrorCode::NoSecretKeys, message))?;
-    Ok(Binding::new(&draft.source.name, &draft.verifier_text).seal(keys, field, secret))
+    Ok(Binding::new(&draft.source.name, &draft.verifier_text)
+        .with_recover(draft.settings.get("recover"))
+        .seal(keys, field, secret))
 }

@@ -33,8 +33,8 @@ pub async fn create(context: RequestContext) -> Result<Response, Error> {
     let save = async { managed::create(&context, read(&context, &sent)?).await };
     match save.await {
         Ok(created) => {
-            // A restored source may have events and rejected requests.
-            let baseline = Baseline::now(&context, &created.source).await?;
+            // A restored source may have events and rejected requests. No error may hide a generated secret.
+            let baseline = Baseline::now(&context, &created.source).await.unwrap_or_default();
             setup::after_change(&context, created, baseline, "source_created").await
         }
         Err(error) => form_again(error, |error| form(&context, &sent, Some(error))),
@@ -117,7 +117,9 @@ pub fn form(context: &RequestContext, sent: &Pairs, error: Option<&Error>) -> Re
         }
         p.faint {
             "Do you keep your configuration in a file, or is your provider missing? "
-            a href="/sources?new=file" { "Add the source to hooks.yaml" } "."
+            a href="/sources?new=file" { "Add the source to hooks.yaml" } ". "
+            "You also need the file for outboxes, secrets from variables or files, a verifier with secrets of its own \
+             (to fetch Plaid's keys), and recovery from GitHub Enterprise Server."
         }
     };
     detail(context, SOURCES, "Add a source", content)

@@ -3,6 +3,7 @@
 pub mod add_source;
 mod file_steps;
 pub mod guide;
+pub mod recovery;
 pub mod rejected;
 pub mod removal;
 mod secret_form;

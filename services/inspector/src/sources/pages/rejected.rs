@@ -178,7 +178,10 @@ fn steps(context: &RequestContext, rejection: &RejectedRequest) -> Markup {
                 ))
             }
         } }
-        li { "Send the event again from " (provider) "." }
+        li { @match super::recovery::link(context, &rejection.source) {
+            Some(link) => { (link) ", or send the event again from there." },
+            None => { "Send the event again from " (provider) "." },
+        } }
     } } }
 }
 

@@ -14,12 +14,16 @@ use crate::ui::words::prose;
 use hooks_api::sources::{ManagedBy, NewSource, Source, SourceStatus};
 use maud::{Markup, html};
 
+const OVERRIDDEN: &str =
+    "Erases the settings and secrets of the managed source. The source in hooks.yaml continues unchanged.";
+
 /// The last section of a source's page.
 pub fn danger_zone(context: &RequestContext, source: &Source) -> Markup {
     html! { @if is_deletable(context, source) {
         h2 { "Danger zone" }
         ul.findings.danger { li {
-            div { strong { "Delete source" } br; "Stops receiving and erases its secrets. Its events stay." }
+            @if source.overrides_managed { div { strong { "Delete the overridden source" } br; (OVERRIDDEN) } }
+            @else { div { strong { "Delete source" } br; "Stops receiving and erases its secrets. Its events stay." } }
             div.buttons { a.button href=(format!("{}/delete", path(&source.name))) { "Delete…" } }
         } }
     } }
@@ -27,6 +31,7 @@ pub fn danger_zone(context: &RequestContext, source: &Source) -> Markup {
 
 fn is_deletable(context: &RequestContext, source: &Source) -> bool {
     is_editable(context, source) && source.status != SourceStatus::Deleted
+        || source.overrides_managed && context.caller.is_admin()
 }
 
 /// Asks on a page of its own, because a dialog needs scripts.
@@ -37,11 +42,11 @@ pub async fn confirm(context: RequestContext) -> Result<Response, Error> {
         return Ok(Response::see(here));
     }
     let content = html! { div.card.setup {
-        ul {
+        @if source.overrides_managed { p { (OVERRIDDEN) } } @else { ul {
             li { "Webhooks get 404. Some providers then disable the endpoint." }
             li { "Its secrets are erased. You can restore the source, but not its secrets." }
             li { "Its events stay readable until their retention ends, and pending deliveries finish." }
-        }
+        } }
         div.buttons {
             (button(&context, &format!("{here}/delete"), "Delete source", "danger", None))
             a.button href=(here) { "Cancel" }

@@ -8,7 +8,7 @@ use crate::sources::api::sources::describe;
 use crate::sources::managed;
 use crate::ui::fields::check;
 use crate::ui::layout::{csrf, detail, error_note};
-use hooks_api::sources::{Source, SourceSettings, SourceStatus};
+use hooks_api::sources::{Source, SourceChange, SourceSettings, SourceStatus};
 use maud::{Markup, html};
 use serde_json::{Map, Value};
 
@@ -86,10 +86,16 @@ const RARE: &[Setting] = &[
         "Late deliveries get a new signature of the provider.",
     ),
     Setting(
+        "envelope",
+        Kind::Flag { default: false },
+        "Envelope",
+        "Only for published events: stores their data with its type and time.",
+    ),
+    Setting(
         "verifier",
         Kind::Json,
         "Verifier",
-        "A preset, or a scheme as JSON. A change erases the source's secrets and its verify token.",
+        "A preset, or a scheme as JSON. A change erases the source's secrets and its verify token, and turns recovery off.",
     ),
 ];
 
@@ -153,7 +159,7 @@ pub async fn save(context: RequestContext) -> Result<Response, Error> {
     let source = describe(&context, context.param("name")).await?;
     let sent = context.form()?;
     let update = async {
-        managed::update(&context, &source.name, SourceSettings::parse(changes(&source, &sent))?).await
+        managed::update(&context, &source.name, SourceChange::parse(changes(&source, &sent))?).await
     };
     match update.await {
         Ok(_) => Ok(Response::see(format!("{}?done=changed", path(&source.name)))),

@@ -17,7 +17,7 @@ use maud::{Markup, html};
 
 /// The newest event and rejected request at the time of a change. They say nothing about the new secret, so the page
 /// waits for later ones.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone, Copy, Default)]
 pub struct Baseline {
     event: i64,
     rejected: i64,
@@ -94,7 +94,9 @@ pub async fn after_change(
         @for warning in &warnings { p.note.wait role="alert" { "Saved, but check this: " (prose(warning)) } }
         @if !applied { p.note.wait { "Saved. Not every service uses the change yet." } }
     };
-    Ok(Page::load(context, &source, baseline).await?.render(messages, secret.as_deref()))
+    // No error may hide a generated secret. The page loads its result again by itself.
+    let page = Page::load(context, &source, baseline).await;
+    Ok(page.unwrap_or_else(|_| Page::new(context, &source, baseline)).render(messages, secret.as_deref()))
 }
 
 struct Page<'a> {
@@ -107,6 +109,11 @@ struct Page<'a> {
 }
 
 impl<'a> Page<'a> {
+    fn new(context: &'a RequestContext, source: &'a Source, baseline: Baseline) -> Self {
+        let preset = source.verifier.as_deref().and_then(hooks_verify::preset);
+        Self { context, source, preset, baseline, rejected: None }
+    }
+
     async fn load(
         context: &'a RequestContext,
         source: &'a Source,
@@ -116,8 +123,7 @@ impl<'a> Page<'a> {
             rejected.id > baseline.rejected && source.last_received_at.is_none_or(|at| at.0 < rejected.at.0)
         };
         let rejected = newest_rejected(context, source).await?.filter(is_newest);
-        let preset = source.verifier.as_deref().and_then(hooks_verify::preset);
-        Ok(Self { context, source, preset, baseline, rejected })
+        Ok(Self { rejected, ..Self::new(context, source, baseline) })
     }
 
     fn provider(&self) -> &str {

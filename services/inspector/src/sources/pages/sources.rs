@@ -3,10 +3,10 @@
 use super::rejected::{self, stored};
 use super::secret_form::{self, SecretOptions};
 use super::status::{self as source_status, previous_secret};
-use super::{add_source, guide, is_editable, removal, setup};
+use super::{add_source, guide, is_editable, recovery, removal, setup};
 use crate::http::error::Error;
 use crate::http::{RequestContext, Response, encode};
-use crate::sources::api::sources::{describe, open_renewal, visible, visible_listeners};
+use crate::sources::api::sources::{describe, last_runs, open_renewal, visible, visible_listeners};
 use crate::sources::store::rejected::Recent;
 use crate::sources::store::sources::Captured;
 use crate::sources::{series, store};
@@ -122,7 +122,9 @@ pub async fn show(context: RequestContext) -> Result<Response, Error> {
     let period = period::chosen(&context, Period::Day);
     let span = series::span(&db, "sequence", &[name.as_str()], period).await?;
     let rate = series::rate(&db, "sequence", &[name.as_str()], span).await?;
-    let found = SourceDetail { source, handshakes: store::sources::handshakes(&db, &name).await?, rate };
+    let recovery = last_runs(&context, &db, &name).await?;
+    let found =
+        SourceDetail { source, handshakes: store::sources::handshakes(&db, &name).await?, rate, recovery };
     drop(db);
     let here = format!("/sources/{}", encode(&name));
     let content = html! {
@@ -131,6 +133,7 @@ pub async fn show(context: RequestContext) -> Result<Response, Error> {
             (address(&context, &found.source))
         }
         (rotation(&context, &found.source))
+        (recovery::section(&context, &found))
         div.head id="activity" { h2 { "Activity" } (period::links(&here, "#activity", period)) }
         (plot::line("Events per minute", &found.rate, Unit::Number, span))
         @if let Some(rejected) = &rejected && name != SYSTEM_SOURCE {

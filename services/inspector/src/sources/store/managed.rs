@@ -1,6 +1,6 @@
 //! The rows of managed sources. Triggers raise the revision and notify the services.
 
-use hooks_core::config::{Retention, Source};
+use hooks_core::config::{Recover, Retention, Source};
 use hooks_core::db::{Connection, FromRow, Sql, StoreError};
 use hooks_verify::Locations;
 use serde_json::{Map, Value};
@@ -33,7 +33,10 @@ hooks_core::statements! {
                  else s.settings - 'retention' || jsonb_strip_nulls(jsonb_build_object('retention', $3::text)) end";
     LAST_RETENTION = include_str!("managed_last_retention.sql");
     /// A trigger erases the secrets.
-    DELETE = "update hooks_relay.sources set deleted_at = now() where name = $1";
+    DELETE = "update hooks_relay.sources set deleted_at = now(), settings = settings - 'recover' where name = $1";
+    /// Leaves the row to the source of hooks.yaml. A trigger erases the secrets that this one does not use.
+    DELETE_OVERRIDDEN = "update hooks_relay.sources set verifier = null, settings = '{}', created_at = null where name = $1";
+    SET_RECOVER_KEY = "select hooks_relay.set_recover_key($1, $2)";
     ADD_SECRET = "select hooks_relay.add_source_secret($1, $2, $3) as value";
     SET_VERIFY_TOKEN = "select hooks_relay.set_verify_token($1, $2)";
     ERASE_SECRETS = "select hooks_relay.erase_source_secrets($1)";
@@ -68,6 +71,15 @@ impl StoredSource {
         members.extend(
             serde_json::from_str(&self.verifier).ok().map(|verifier| ("verifier".to_owned(), verifier)),
         );
+        members
+    }
+
+    /// The same without the fingerprint in `recover`, which a client could send back as the key.
+    pub fn shown_members(&self) -> Map<String, Value> {
+        let mut members = self.members();
+        if let Some(Value::Object(recover)) = members.get_mut("recover") {
+            recover.remove(Recover::credential_name(&self.settings["recover"]));
+        }
         members
     }
 }
@@ -149,6 +161,10 @@ pub async fn delete(db: &Connection, name: &str) -> Result<(), StoreError> {
     Ok(db.run(DELETE, &[&name]).await.map(drop)?)
 }
 
+pub async fn delete_overridden(db: &Connection, name: &str) -> Result<(), StoreError> {
+    Ok(db.run(DELETE_OVERRIDDEN, &[&name]).await.map(drop)?)
+}
+
 /// Adds an encrypted secret and limits the earlier ones to the overlap. False if it would be the eleventh valid one.
 pub async fn add_secret(
     db: &Connection,
@@ -161,6 +177,10 @@ pub async fn add_secret(
 
 pub async fn set_verify_token(db: &Connection, name: &str, sealed: Option<&[u8]>) -> Result<(), StoreError> {
     Ok(db.run(SET_VERIFY_TOKEN, &[&name, &sealed]).await.map(drop)?)
+}
+
+pub async fn set_recover_key(db: &Connection, name: &str, sealed: Option<&[u8]>) -> Result<(), StoreError> {
+    Ok(db.run(SET_RECOVER_KEY, &[&name, &sealed]).await.map(drop)?)
 }
 
 pub async fn erase_secrets(db: &Connection, name: &str) -> Result<(), StoreError> {

@@ -774,6 +774,7 @@ sections:
         about: The signed time and its limits.
       id: {type: locations, about: "Where the delivery's id is, by which [duplicates](../concepts/duplicates.md) are recognised."}
       id_join: {type: locations, about: Several values that together form the id.}
+      id_join_fallback: {type: locations, about: The values that form the id if `id` or `id_join` finds none.}
       id_with_event_type: {type: literal_boolean, default: false, about: Makes the event type part of the id.}
       event_type: {type: locations, about: Where the event's type is.}
       duplicates:
