@@ -215,13 +215,8 @@ impl Row {
         };
         let buttons = html! {
             @if is_waiting && context.caller.is_admin() {
-                (button(
-                    context,
-                    &format!("{}/send-backlog", self.path()),
-                    "Send backlog now",
-                    if is_failing(subscription) { "first" } else { "" },
-                    None,
-                ))
+                a.button.first[is_failing(subscription)]
+                    href=(format!("/deliveries/retry?subscription={}", subscription.id)) { "Send backlog now" }
             }
             @if subscription.failed > 0 {
                 a.button href=(self.deliveries(DeliveryState::Failed)) { "Review" }
