@@ -106,7 +106,7 @@ create or replace function hooks_relay.change_filter()
     returns trigger language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
 begin
     update hooks_relay.subscription_cursors
-    set filter_id = case when new.filter is not null then gen_random_uuid() end, caught_up_at = null
+    set filter_id = case when new.filter is not null then gen_random_uuid() end, caught_up_at = null, unmatched = 0
     where subscription_id = new.id;
     return null;
 end
@@ -132,6 +132,12 @@ create or replace trigger guard_encrypted_settings before update of url, deleted
 for each row when (old.encrypted_settings is not null) execute function hooks_relay.guard_encrypted_settings();
 
 -- Failed and deleted deliveries ---------------------------------------------------------------------------------------
+
+-- Adds a try that sent no request to a delivery's `unsent_history`, and keeps the newest 20.
+create or replace function hooks_relay.with_unsent_try(history jsonb, number int, at timestamptz, reason text)
+    returns jsonb language sql stable
+    return (coalesce(history, '[]') - (-20))
+        || jsonb_build_object('number', number, 'at', at, 'reason', coalesce(reason, 'unknown reason'));
 
 -- Disables a subscription and stores the reason. The caller has locked the cursor row.
 create or replace function hooks_relay.disable_subscription(id text, reason text) returns void
@@ -226,8 +232,8 @@ create or replace function hooks_relay.new_delivery_id() returns text language s
 $$;
 
 -- Counts a duplicate of an event. `provider` is set for providers that never retry by themselves. A late duplicate is
--- then a user's request: the event goes again to connected listeners and to every subscription whose filter it had
--- matched, and the result is true. Anyone can resend a captured request, so this happens not within ten seconds of the
+-- then a user's request: the event goes again to connected listeners and to every subscription whose current filter
+-- it has matched, and the result is true. Anyone can resend a captured request, so this happens not within ten seconds of the
 -- event, and at most once a minute and ten times a day. Locks cursors, deliveries and `replay_head`, in that order.
 -- The duplicate of an erased event is only counted.
 create or replace function hooks_relay.record_duplicate(source_name text, event_sequence bigint, provider text) returns bool
@@ -289,7 +295,8 @@ begin
     where c.source = source_name and c.state <> 'deleted'
         and (c.filter_id is null and c.cursor >= event_sequence or exists (
             select from hooks_relay.deliveries m
-            where m.subscription_id = c.subscription_id and m.source = source_name and m.sequence = event_sequence))
+            where m.subscription_id = c.subscription_id and m.source = source_name and m.sequence = event_sequence
+                and (c.filter_id is null or m.matched_filter_id = c.filter_id)))
     order by c.subscription_id
     on conflict (subscription_id, source, sequence) do update
     set state = 'pending', cycle_attempts = case when d.state = 'pending' then d.cycle_attempts else 0 end,

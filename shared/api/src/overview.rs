@@ -126,6 +126,8 @@ pub struct Overview {
     pub lag_seconds: Option<f64>,
     /// Number of failed deliveries; 10001 means more than 10,000. Only for administrators.
     pub failed: Option<i64>,
+    /// The sources with rejected requests in the period, but at most in the last day. Only for administrators.
+    pub rejected: Option<Vec<Rejections>>,
     /// The running and recently running processes. Only for administrators.
     pub processes: Vec<Process>,
     /// Whether running processes use different configurations.
@@ -139,10 +141,30 @@ pub struct Overview {
     pub pending_series: Vec<Point>,
     /// The age of the oldest pending event over time, in seconds.
     pub lag_series: Vec<Point>,
-    /// Recorded rejected requests per minute. Only for administrators.
+    /// Rejected requests per minute. Only for administrators.
     pub rejected_series: Vec<Point>,
     /// Running push-workers. Only for administrators.
     pub workers_series: Vec<Point>,
+}
+
+/// The requests that a source has rejected in a period.
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema, FromRow)]
+pub struct Rejections {
+    pub source: String,
+    pub requests: i64,
+    /// How many of them are stored.
+    pub kept: i64,
+    /// The id of the newest stored one.
+    pub newest_id: Option<i64>,
+    /// Why the newest one was rejected.
+    pub reason: Option<String>,
+}
+
+impl Rejections {
+    /// What must follow the number of requests: ` (10 kept)`, or nothing if all are stored.
+    pub fn qualifier(&self) -> String {
+        if self.kept < self.requests { format!(" ({} kept)", self.kept) } else { String::new() }
+    }
 }
 
 /// A process of the relay.

@@ -141,6 +141,7 @@ fn phrase(event: &AuditEvent, rejected: bool) -> String {
         "source.update" => "changed",
         "source.delete" => "deleted",
         "source.set_secret" => "set the secret of",
+        "source.recover" => "asked for the missed events of",
         "source.renew_secret" => "allowed a new secret for",
         "source.show_secret" => "showed the secret of",
         "push.create" => "created the subscription",
@@ -157,8 +158,11 @@ fn phrase(event: &AuditEvent, rejected: bool) -> String {
         "delivery.cancel_many" => return format!("cancelled {} to", counted(event.affected, "delivery")),
         "event.replay" => {
             let number = event.metadata.as_ref().and_then(|details| details.get("sequence")?.as_i64());
+            let ignored =
+                event.metadata.as_ref().and_then(|details| details.get("ignored_filter")?.as_bool());
+            let how = if ignored == Some(true) { ", ignoring the filter," } else { "" };
             return format!(
-                "replayed {}/{} to",
+                "replayed {}/{}{how} to",
                 detail(event, "source").unwrap_or("an event"),
                 number.unwrap_or_default()
             );

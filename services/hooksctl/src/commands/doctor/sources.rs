@@ -23,7 +23,7 @@ pub fn finding(source: &SourceSummary) -> Option<Finding> {
         let detail = format!(
             "{name}: hooks.yaml overrides the managed source of this name, whose settings and secrets are not used"
         );
-        return Some(Finding::warning("sources", detail));
+        return Some(Finding::warning("sources", detail).command(format!("hooksctl sources rm {name}")));
     }
     match source.status? {
         SourceStatus::Invalid => {
@@ -49,7 +49,11 @@ pub fn finding(source: &SourceSummary) -> Option<Finding> {
             let detail = format!("`{name}` {state}, but {still}: hooksctl push list --source {name}");
             Some(Finding::warning("removed source", detail))
         }
-        SourceStatus::Active | SourceStatus::Deleted => None,
+        SourceStatus::Active => {
+            let verdict = printable(source.rejecting.as_deref()?).replace('_', " ");
+            Some(Finding::warning("sources", format!("{name} is rejecting its requests: {verdict}")))
+        }
+        SourceStatus::Deleted => None,
     }
 }
 

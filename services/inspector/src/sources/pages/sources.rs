@@ -1,23 +1,22 @@
 //! Sources, with their listeners.
 
-use super::rejected::{self, stored};
+use super::rejected;
 use super::secret_form::{self, SecretOptions};
 use super::status::{self as source_status, previous_secret};
-use super::{add_source, guide, is_editable, removal, setup};
+use super::{add_source, guide, is_editable, recovery, removal, setup};
 use crate::http::error::Error;
 use crate::http::{RequestContext, Response, encode};
-use crate::sources::api::sources::{describe, open_renewal, visible, visible_listeners};
-use crate::sources::store::rejected::Recent;
+use crate::sources::api::sources::{describe, last_runs, open_renewal, visible, visible_listeners};
 use crate::sources::store::sources::Captured;
 use crate::sources::{series, store};
 use crate::ui::fields::{button, copyable};
-use crate::ui::layout::{detail_with, finding, page_with, sentence};
+use crate::ui::layout::{detail_with, finding, page_with};
 use crate::ui::links::SOURCES;
 use crate::ui::period;
 use crate::ui::phrases::counted;
 use crate::ui::plot::{self, Unit};
 use crate::ui::words::{Tone, full, grouped, status, when};
-use hooks_api::overview::Period;
+use hooks_api::overview::{Period, Rejections};
 use hooks_api::sources::{Listener, ManagedBy, Source, SourceDetail, SourceStatus};
 use hooks_core::config::SYSTEM_SOURCE;
 use maud::{Markup, html};
@@ -37,7 +36,7 @@ pub fn provider(source: &Source) -> &str {
 }
 
 /// Rejected requests of the last day, by source. Only administrators may see them.
-async fn rejected_today(context: &RequestContext) -> Result<Vec<Recent>, Error> {
+async fn rejected_today(context: &RequestContext) -> Result<Vec<Rejections>, Error> {
     if !context.caller.is_admin() {
         return Ok(Vec::new());
     }
@@ -98,10 +97,10 @@ fn last_event(source: &Source) -> Markup {
     } }
 }
 
-fn rejected_count(rejected: &[Recent], source: &str) -> Markup {
+fn rejected_count(rejected: &[Rejections], source: &str) -> Markup {
     html! { @match rejected.iter().find(|recent| recent.source == source) {
         Some(recent) => a href=(format!("/rejected?source={}", encode(source))) {
-            (status(Tone::Warning, stored(recent.count)))
+            (status(Tone::Warning, grouped(recent.requests))) (recent.qualifier())
         },
         None => "0",
     } }
@@ -122,7 +121,9 @@ pub async fn show(context: RequestContext) -> Result<Response, Error> {
     let period = period::chosen(&context, Period::Day);
     let span = series::span(&db, "sequence", &[name.as_str()], period).await?;
     let rate = series::rate(&db, "sequence", &[name.as_str()], span).await?;
-    let found = SourceDetail { source, handshakes: store::sources::handshakes(&db, &name).await?, rate };
+    let recovery = last_runs(&context, &db, &name).await?;
+    let found =
+        SourceDetail { source, handshakes: store::sources::handshakes(&db, &name).await?, rate, recovery };
     drop(db);
     let here = format!("/sources/{}", encode(&name));
     let content = html! {
@@ -131,6 +132,7 @@ pub async fn show(context: RequestContext) -> Result<Response, Error> {
             (address(&context, &found.source))
         }
         (rotation(&context, &found.source))
+        (recovery::section(&context, &found))
         div.head id="activity" { h2 { "Activity" } (period::links(&here, "#activity", period)) }
         (plot::line("Events per minute", &found.rate, Unit::Number, span))
         @if let Some(rejected) = &rejected && name != SYSTEM_SOURCE {
@@ -185,16 +187,19 @@ fn management(source: &Source) -> Markup {
 fn findings(
     context: &RequestContext,
     source: &Source,
-    today: Option<&Recent>,
+    today: Option<&Rejections>,
     handshake_until: Option<OffsetDateTime>,
 ) -> Markup {
-    let tone = if source.last_sequence > 0 { Tone::Good } else { Tone::Idle };
+    let tone = if source.last_sequence > 0 && source.rejecting.is_none() { Tone::Good } else { Tone::Idle };
     html! { ul.findings {
         @if let Some((tone, words)) = source_status::problem(source) {
             (finding(tone, words, source_status::remedies(context, source)))
         }
         @if source.status == SourceStatus::Deleted { (removal::deleted_finding(context, source)) }
         @else if let Some(until) = handshake_until { (first_handshake(context, &source.name, until)) }
+        @if let Some(verdict) = &source.rejecting {
+            (finding(Tone::Warning, html! { "Rejecting: " (verdict.replace('_', " ")) "." }, html! {}))
+        }
         @if source.paused {
             (finding(
                 Tone::Idle,
@@ -213,21 +218,7 @@ fn findings(
             },
             html! {},
         ))
-        @if let Some(recent) = today {
-            (finding(
-                Tone::Warning,
-                html! {
-                    (stored(recent.count))
-                    @if recent.count == 1 { " request" }
-                    @else { " requests" }
-                    " rejected in the last 24 hours. "
-                    @if let Some(reason) = &recent.reason { (sentence(reason)) }
-                },
-                html! { a.button href=(format!("/sources/{}/rejected/{}", encode(&source.name), recent.id)) {
-                    "See why"
-                } },
-            ))
-        }
+        @if let Some(recent) = today { (rejected::summary(html! {}, recent, "24 hours")) }
     } }
 }
 

@@ -11,6 +11,7 @@ use anyhow::{Result, anyhow, ensure};
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use hooks_api::subscribe::EventQuery;
 use hooks_core::event::header;
+use hooks_filter::EventSearch;
 use rmcp::schemars::{self, JsonSchema};
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -86,7 +87,12 @@ impl Tool for ListEvents {
             events.extend(page.iter().map(|event| Summary::listed(&self.source, event)));
             query.before = pages.next_query().and_then(|next: EventQuery| next.before);
             if query.before.is_none() || events.len() >= usize::from(limit) || Instant::now() >= deadline {
-                return Ok(json!({"events": events, "next_before": query.before}));
+                let mut result = json!({"events": events, "next_before": query.before});
+                let search = EventSearch::parse(query.q.as_deref().unwrap_or_default())?;
+                if let Some(hint) = search.hint().filter(|_| events.is_empty()) {
+                    result["hint"] = json!(hint);
+                }
+                return Ok(result);
             }
         }
     }
