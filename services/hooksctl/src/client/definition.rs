@@ -68,6 +68,11 @@ impl Definition {
         // Only administrators see the settings. For others, the preset's name is enough in most cases.
         let mut settings = shown.settings.map(|settings| settings.to_members()).unwrap_or_default();
         let verifier = settings.remove("verifier").unwrap_or_else(|| Value::from(shown.verifier));
+        if let Some(recover) = settings.get_mut("recover").filter(|recover| recover.is_object()) {
+            // The API never returns the key, and only ingest uses it.
+            let key = hooks_core::config::Recover::credential_name(recover);
+            recover[key] = "placeholder".into();
+        }
         let mut source = config.read_managed(name, &verifier, &settings).map_err(|errors| {
             let errors: Vec<String> = errors.iter().map(ToString::to_string).collect();
             CommandError::failed(printable(&format!("`{name}` is invalid: {}", errors.join("; "))))

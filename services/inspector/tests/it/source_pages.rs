@@ -305,7 +305,8 @@ async fn generated_secret_is_shown_despite_errors_after_the_commit() {
     let ada = Admin::open("").await;
     let break_later_steps = "alter table samples rename to a; alter table rejected_requests rename to b;
         alter table source_revision rename change_id to c;
-        create or replace function raise_source_revision() returns trigger language plpgsql as 'begin return new; end';
+        create or replace function hooks_relay.raise_source_revision() returns trigger
+            language plpgsql as 'begin return new; end';
         alter table idempotency_keys add check (status is null)";
     ada.app.db.client().await.batch_execute(break_later_steps).await.expect("altered");
     let page = ada.submit("/sources", &[("verifier", "github"), ("generate_secret", "1")]).await;
