@@ -42,6 +42,8 @@ struct Status {
     sources: Vec<Source>,
     /// Events per source in the period.
     received: HashMap<String, i64>,
+    /// Whether more events may have arrived before the first sample.
+    is_partial: bool,
     /// All subscriptions, the most urgent first.
     subscriptions: Vec<Subscription>,
     success: Success,
@@ -58,14 +60,18 @@ pub async fn show(context: RequestContext) -> Result<Response, Error> {
     subscriptions.sort_by(|a, b| urgency(a).cmp(&urgency(b)));
     let since = |period| span.to - period::length(period);
     let db = context.connection().await?;
-    let received = received(&db, &sources::store::sources::heads(&db).await?, since(period)).await?;
+    let (received, partial) =
+        received(&db, &sources::store::sources::heads(&db).await?, since(period)).await?;
     let only = (context.caller.visible_sources() != VisibleSources::All).then_some(subscriptions.as_slice());
     let success = push::store::status::success(&db, only, since(period)).await?;
     drop(db);
     let routes = routes::show(&context, &sources, &subscriptions, &received, period).await?;
     // The relay's own events are not what users look for here.
     sources.retain(|source| source.name != SYSTEM_SOURCE);
-    let now = Status { period, overview, sources, received, subscriptions, success };
+    let is_partial = sources.iter().any(|source| {
+        source.last_received_at.is_some_and(|at| at.0 >= since(period)) && partial.contains(&source.name)
+    });
+    let now = Status { period, overview, sources, received, is_partial, subscriptions, success };
     // A week has seven times the samples of a day, and changes slowly.
     let refresh_seconds = if period == Period::Week { 60 } else { 15 };
     let content = html! {
@@ -224,6 +230,7 @@ impl Status {
     fn tiles(&self, context: &RequestContext) -> Markup {
         let hours = period::length(self.period).whole_hours();
         let events: i64 = self.sources.iter().filter_map(|source| self.received.get(&source.name)).sum();
+        let events = grouped(events) + if self.is_partial { "+" } else { "" };
         let rejected: i64 = self.overview.rejected.iter().flatten().map(|recent| recent.requests).sum();
         let (failed, max_failed) = self.failed();
         let tile = |path: &str, class: &str, n: &str, name: &str, when: &str| {
@@ -232,7 +239,7 @@ impl Status {
             } }
         };
         html! { div.tiles {
-            (tile(&format!("/events?last={hours}h"), "", &grouped(events), "Events received", self.period.as_str()))
+            (tile(&format!("/events?last={hours}h"), "", &events, "Events received", self.period.as_str()))
             (success_tile(self.success.delivered, self.success.tried))
             (tile("/deliveries?state=pending", "", &pending_count(&self.lag()), "Pending", ""))
             (tile(

@@ -102,13 +102,13 @@ fn view(
 /// Samples cover a period if the first one is at most this much younger.
 const SAMPLED_EVERY: Duration = Duration::minutes(2);
 
-/// The number of events that each source has received since then. A source without samples that go back so far is
-/// missing, unless all its events are newer.
+/// The number of events that each source has received since then. Also returns the sources that may have received more,
+/// because their samples do not go back so far. One without any samples has no number, unless all its events are newer.
 pub async fn received(
     db: &Connection,
     heads: &[Head],
     since: OffsetDateTime,
-) -> Result<HashMap<String, i64>, Error> {
+) -> Result<(HashMap<String, i64>, Vec<String>), Error> {
     let names: Vec<&str> = heads.iter().map(|head| head.source.as_str()).collect();
     let first = samples::first_sequences(db, &names, since).await?;
     let first: HashMap<&str, _> = first.iter().map(|sample| (sample.subject.as_str(), sample)).collect();
@@ -122,7 +122,10 @@ pub async fn received(
         true => Some(head.events),
         false => Some((head.events - first(&head.source)?.value as i64).max(0)),
     };
-    Ok(heads.iter().filter_map(|head| Some((head.source.clone(), count(head)?))).collect())
+    let counts = heads.iter().filter_map(|head| Some((head.source.clone(), count(head)?))).collect();
+    let partial =
+        heads.iter().filter(|head| !covered(&head.source) && count(head).unwrap_or(0) < head.events);
+    Ok((counts, partial.map(|head| head.source.clone()).collect()))
 }
 
 /// All sources that the caller may see, including deleted ones, sorted by name.
@@ -166,7 +169,7 @@ pub async fn describe_saved(
 async fn select(context: &RequestContext, only: Option<&str>) -> Result<Vec<Source>, Error> {
     let db = context.connection().await?;
     let heads = store::sources::select_heads(&db, only).await?;
-    let last_hour = received(&db, &heads, OffsetDateTime::now_utc() - Duration::HOUR).await?;
+    let (last_hour, _) = received(&db, &heads, OffsetDateTime::now_utc() - Duration::HOUR).await?;
     let stored = store::managed::list(&db, only).await?;
     let heads: HashMap<&str, &Head> = heads.iter().map(|head| (head.source.as_str(), head)).collect();
     let stored: HashMap<&str, &StoredSource> = stored.iter().map(|row| (row.name.as_str(), row)).collect();
