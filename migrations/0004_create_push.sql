@@ -35,6 +35,7 @@ create table hooks_relay.push_subscriptions (
     forward_credentials bool not null default false,
     keep_proxy_headers bool not null default false,
     record_response int not null default 0 check (record_response between 0 and 1024),
+    success_statuses int[] not null default '{}' check (200 <= all(success_statuses) and 599 >= all(success_statuses)),
     -- Null for the service's own schedule.
     retry jsonb,
     created_at timestamptz not null default now(),

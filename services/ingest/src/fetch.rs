@@ -46,7 +46,9 @@ impl HttpFetch {
         // The URL can contain a token, so errors must not include it.
         let mut response = started.send().await.map_err(reqwest::Error::without_url)?;
         if !response.status().is_success() {
-            return Err(format!("the provider responded with {}", response.status()).into());
+            let note =
+                hooks_http1::redirect::note(response.status().as_u16(), response.headers().get("location"));
+            return Err(format!("the provider responded with {}{note}", response.status()).into());
         }
         let mut body = Vec::new();
         while let Some(piece) = response.chunk().await.map_err(reqwest::Error::without_url)? {

@@ -9,7 +9,7 @@ text_enum! {
         Pending = "pending",
         /// Claimed by a worker, under a lease.
         Processing = "processing",
-        /// The receiver responded with 2xx.
+        /// The receiver responded with 2xx or one of `success_statuses`.
         Delivered = "delivered",
         /// No attempt follows unless an operator retries it.
         Failed = "failed",
@@ -45,7 +45,7 @@ text_enum! {
 text_enum! {
     /// How an attempt ended.
     Outcome {
-        /// Status 2xx, whatever happens to the body.
+        /// Status 2xx or one of `success_statuses`, whatever happens to the body.
         Succeeded = "succeeded",
         /// Status 410: the receiver wants no more events.
         Gone = "gone",

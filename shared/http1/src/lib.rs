@@ -42,8 +42,10 @@ pub mod lenient;
 mod pem;
 mod pool;
 pub mod proxied;
+pub mod redirect;
 mod request;
 mod response;
+pub mod retry_after;
 mod stream;
 mod tls_error;
 

@@ -108,6 +108,17 @@ pub fn cause(error: &reqwest::Error) -> String {
     innermost.to_string()
 }
 
+impl Endpoint {
+    /// The message for a redirect, which hooksctl never follows.
+    pub fn redirects(&self, status: u16, location: Option<&str>) -> String {
+        let target = printable(&location.map_or("nowhere".to_owned(), hooks_http1::redirect::target));
+        let (name, place, flag) = (self.service.name(), self.location(), self.service.flag());
+        format!(
+            "the {name} service at {place} redirects to {target} ({status}); use the final URL with {flag}"
+        )
+    }
+}
+
 /// A response whose status is not 2xx.
 #[derive(Debug)]
 pub struct Rejection {
@@ -116,7 +127,7 @@ pub struct Rejection {
     pub code: Option<ErrorCode>,
     /// Short, and safe for a terminal.
     pub message: String,
-    location: Option<String>,
+    pub(super) location: Option<String>,
 }
 
 /// Ingest's error response.
@@ -128,8 +139,8 @@ struct IngestError {
 impl Rejection {
     pub async fn read(response: Response) -> Self {
         let status = response.status();
-        let location = response.headers().get(reqwest::header::LOCATION);
-        let location = location.and_then(|value| value.to_str().ok()).map(printable);
+        let location =
+            response.headers().get("location").and_then(|value| value.to_str().ok()).map(str::to_owned);
         let body = tokio::time::timeout(ERROR_BODY_TIMEOUT, first_bytes(response)).await.unwrap_or_default();
         let (code, message) = parse_error(&String::from_utf8_lossy(&body));
         Self { status, code, message: printable(&message), location }
@@ -163,11 +174,9 @@ impl Rejection {
             StatusCode::CONFLICT | StatusCode::GONE | StatusCode::UNPROCESSABLE_ENTITY => {
                 CommandError::rejected(message)
             }
-            status if status.is_redirection() => CommandError::failed(format!(
-                "{server} redirects to {} ({status}); use the final URL with {}",
-                location.as_deref().unwrap_or("nowhere"),
-                endpoint.service.flag(),
-            )),
+            status if status.is_redirection() => {
+                CommandError::failed(endpoint.redirects(status.as_u16(), location.as_deref()))
+            }
             status if status.is_server_error() || status == StatusCode::TOO_MANY_REQUESTS => {
                 CommandError::unreachable(format!("{server} is unavailable ({status}): {message}"))
             }

@@ -4,7 +4,7 @@ use crate::client::receiver::TargetResponse;
 use crate::client::stream::Message;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use hooks_http1::Request;
+use hooks_http1::{Request, redirect};
 use hooks_verify::mask::Secrets;
 
 /// Masking shorter values would damage ordinary words.
@@ -24,7 +24,7 @@ pub fn response(response: &mut TargetResponse, request: &Request, event: &Messag
     for (_, value) in
         response.head.headers.iter_mut().filter(|(name, _)| name.eq_ignore_ascii_case("location"))
     {
-        *value = secrets.mask(value);
+        *value = redirect::target(&secrets.mask(value));
     }
 }
 

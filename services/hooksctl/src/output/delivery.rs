@@ -102,9 +102,14 @@ impl<'a> From<&'a SubscriptionTest> for RequestResult<'a> {
 }
 
 impl RequestResult<'_> {
+    /// The status, unless the error says more: that of a redirect names its target.
+    fn plain_status(&self) -> Option<i32> {
+        self.status.filter(|status| !(300..400).contains(status) || self.error.is_none())
+    }
+
     /// The result as a sentence that names the receiver at `url`. Empty after a success.
     pub fn sentence(&self, url: &str) -> String {
-        match (self.outcome, self.status, self.error_kind, authority(url)) {
+        match (self.outcome, self.plain_status(), self.error_kind, authority(url)) {
             (None | Some(LastOutcome::Succeeded), ..) => String::new(),
             (_, Some(_), _, Some(host)) => format!("{host} responded with {self}."),
             (_, None, Some(ErrorKind::ConnectionRefused), Some(host)) => {
@@ -123,7 +128,7 @@ impl RequestResult<'_> {
 
 impl fmt::Display for RequestResult<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        if let Some(status) = self.status {
+        if let Some(status) = self.plain_status() {
             let code = u16::try_from(status).ok().and_then(|status| StatusCode::from_u16(status).ok());
             return match code.and_then(|code| code.canonical_reason()) {
                 Some(reason) => write!(f, "{status} {reason}"),

@@ -276,7 +276,7 @@ Content-Length: 33
         "hh:mm:ss  demo/1  order.paid      ✓ 200     N ms",
     )
     .await;
-    receiver.respond("/hook", Script::redirect("/elsewhere"));
+    receiver.respond("/hook", Script::redirect("/elsewhere?key=s3cret"));
     assert_shows(
         relay.ctl(&["replay", "-y", "demo/1..2", "--to", &to]),
         1,

@@ -114,3 +114,27 @@ async fn relay_replays_events_to_listeners_and_subscriptions() {
     assert_eq!(range.stdout.lines().count(), 1, "{range:?}");
     context.wait_for("a", "delivered", 2, 2).await;
 }
+
+#[tokio::test]
+async fn redirect_names_its_target_and_can_count_as_success() {
+    let context = TestContext::start("  retry: {schedule: [1h]}\n").await;
+    let receiver = Receiver::start().await;
+    receiver.respond("/exec", Script::redirect(receiver.url("/echo?user_content_key=s3cret")));
+    context.add("a", &receiver.url("/exec"), &[]).await;
+    context.relay.store("id-1", b"{}").await;
+    let pending = context.wait_for("a", "pending", 1, 1).await;
+    let why = context.why(&pending[0]).await;
+    assert!(why.contains(&format!("redirects to {} ", receiver.url(""))) && !why.contains("/echo"), "{why}");
+    let test = context.run(&["push", "test", "a"]).await.stdout;
+    assert!(test.contains(&receiver.url("/echo")) && test.contains("--success-statuses"), "{test}");
+    assert!(!test.contains("s3cret"), "{test}");
+
+    context.run(&["push", "update", "a", "--success-statuses", "302,409"]).await.expect_success();
+    assert!(context.run(&["push", "show", "a"]).await.stdout.contains("2xx, 302, 409"));
+    context.run(&["push", "test", "a"]).await.expect_success();
+    context.run(&["deliveries", "retry", "demo/1"]).await.expect_success();
+    context.wait_for("a", "delivered", 1, 2).await;
+    assert!(receiver.requests_to("/echo").is_empty());
+    context.run(&["push", "update", "a", "--no-success-statuses"]).await.expect_success();
+    assert_eq!(context.json(&["push", "show", "a"]).await[0]["success_statuses"], json!([]));
+}

@@ -109,9 +109,13 @@ async fn unreachable_or_wrong_server_is_named() {
     let url = receiver.url("");
     let args = ["events", "list", "demo", "--server", &url, "--token", "hk_t"];
     assert_says(&run("hooksctl", &args, &[], b"").await, 1, &["not JSON", &url]);
-    receiver.respond_elsewhere(Script::redirect("https://elsewhere.example/"));
+    receiver.respond_elsewhere(Script::redirect("https://elsewhere.example/?key=s3cret"));
     let args = ["events", "show", "demo", "1", "--server", &url, "--token", "hk_t"];
-    assert_says(&run("hooksctl", &args, &[], b"").await, 1, &["https://elsewhere.example/", "--server"]);
+    assert_says(
+        &run("hooksctl", &args, &[], b"").await,
+        1,
+        &["https://elsewhere.example/ (302)", "--server"],
+    );
     let nowhere = format!("http://127.0.0.1:{}", port::free());
     let args = ["events", "list", "demo", "--server", &nowhere, "--token", "hk_t"];
     assert_says(

@@ -2,10 +2,12 @@
 
 use hooks_core::config::Recover;
 use hooks_core::db::StoreError;
-use reqwest::header::{CONTENT_LENGTH, HeaderMap, RETRY_AFTER};
+use hooks_http1::{redirect, retry_after};
+use reqwest::header::{CONTENT_LENGTH, HeaderMap};
 use reqwest::{Method, StatusCode};
 use std::time::{Duration, Instant};
 use time::OffsetDateTime;
+use time::format_description::well_known::Rfc2822;
 
 /// Requests per run.
 pub const MAX_REQUESTS: u32 = 1_000;
@@ -127,24 +129,28 @@ impl Api {
 }
 
 fn classify_failure(status: StatusCode, headers: &HeaderMap, body: &[u8], now: OffsetDateTime) -> Stop {
-    let number = |name: &str| headers.get(name)?.to_str().ok()?.trim().parse::<i64>().ok();
+    let header = |name: &str| headers.get(name)?.to_str().ok();
+    let number = |name: &str| header(name)?.trim().parse::<i64>().ok();
+    let until = |at: i64| Duration::from_secs(at.saturating_sub(now.unix_timestamp()).max(0).unsigned_abs());
     let limits = matches!(status.as_u16(), 403 | 429 | 503);
-    let wait = if headers.contains_key(RETRY_AFTER) {
-        number(RETRY_AFTER.as_str()).or(Some(DEFAULT_WAIT.as_secs() as i64))
+    let wait = if let Some(value) = retry_after::value(status.as_u16(), header) {
+        let date = OffsetDateTime::parse(value, &Rfc2822).ok().map(OffsetDateTime::unix_timestamp);
+        retry_after::seconds(value).or(date.map(until)).or(Some(DEFAULT_WAIT))
     } else if number("x-ratelimit-remaining") == Some(0) {
-        number("x-ratelimit-reset").map(|reset| reset - now.unix_timestamp())
+        number("x-ratelimit-reset").map(until)
     } else {
         // GitHub sends its secondary limits as 403 without any of these headers.
         let named = String::from_utf8_lossy(body).contains("rate limit");
-        (status == StatusCode::TOO_MANY_REQUESTS || named).then_some(DEFAULT_WAIT.as_secs() as i64)
+        (status == StatusCode::TOO_MANY_REQUESTS || named).then_some(DEFAULT_WAIT)
     };
     match wait {
-        Some(seconds) if limits => {
-            Stop::RateLimited(Duration::from_secs(seconds.max(1) as u64).min(MAX_WAIT))
-        }
+        Some(wait) if limits => Stop::RateLimited(wait.clamp(Duration::from_secs(1), MAX_WAIT)),
         _ if matches!(status.as_u16(), 401 | 403) => Stop::Denied(status),
         _ if status.is_client_error() => Stop::Rejected(status),
-        _ => Stop::Failed(format!("it responds with {status}")),
+        _ => Stop::Failed(format!(
+            "it responds with {status}{}",
+            redirect::note(status.as_u16(), header("location"))
+        )),
     }
 }
 
@@ -168,7 +174,11 @@ mod tests {
     fn rate_limits_are_not_taken_for_missing_permissions() {
         assert_eq!(stop(429, &[("retry-after", "7")], ""), "RateLimited(7s)");
         assert_eq!(stop(503, &[("retry-after", "7")], ""), "RateLimited(7s)");
-        assert_eq!(stop(403, &[("retry-after", "Thu, 01 Jan 2026 00:10:00 GMT")], ""), "RateLimited(60s)");
+        assert_eq!(stop(403, &[("retry-after", "Thu, 01 Jan 2026 00:10:00 GMT")], ""), "RateLimited(600s)");
+        assert_eq!(stop(403, &[("retry-after", "soon")], ""), "RateLimited(60s)");
+        assert_eq!(stop(429, &[("retry-after", "60.5")], ""), "RateLimited(60.5s)");
+        let both = [("retry-after", "1876"), ("x-ratelimit-reset-after", "2")];
+        assert_eq!(stop(429, &both, ""), "RateLimited(2s)");
         let used = [("x-ratelimit-remaining", "0"), ("x-ratelimit-reset", "1767225630")];
         assert_eq!(stop(403, &used, ""), "RateLimited(30s)");
         assert_eq!(
@@ -181,6 +191,8 @@ mod tests {
         assert_eq!(stop(403, &[("x-ratelimit-remaining", "4999")], "Resource not accessible"), "Denied(403)");
         assert_eq!(stop(401, &[("x-ratelimit-remaining", "0")], ""), "Denied(401)");
         assert_eq!(stop(422, &[], ""), "Rejected(422)");
+        let moved = stop(301, &[("location", "https://example.com/a?key=k")], "");
+        assert!(moved.ends_with("redirects to https://example.com\")"), "{moved}");
         assert!(stop(502, &[], "").starts_with("Failed"));
     }
 }

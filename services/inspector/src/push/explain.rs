@@ -17,8 +17,8 @@ pub fn cause(by: Option<&str>, reason: Option<&str>) -> String {
 /// Since when every try has failed, and why the last one did.
 fn failing(subscription: &Subscription, since: time::Duration) -> String {
     let cause = match (subscription.last_status, &subscription.last_error) {
+        (None | Some(300..400), Some(error)) => format!(": {}", error.trim_end_matches('.')),
         (Some(status), _) => format!(": the receiver responds with {}", status_text(status)),
-        (None, Some(error)) => format!(": {}", error.trim_end_matches('.')),
         (None, None) => String::new(),
     };
     format!("Failing for {}{cause}.", duration(since.as_seconds_f64().max(1.0).floor()))

@@ -54,6 +54,7 @@ async fn every_setting_is_stored_and_returned() {
         forward_credentials: true,
         keep_proxy_headers: true,
         record_response: 100,
+        success_statuses: vec![302, 409],
         retry: Some(json!({"schedule": ["5s"]})),
         preserve_path: true,
         headers: None,
@@ -107,6 +108,13 @@ async fn subscription_form_changes_switches_and_keeps_other_settings() {
     let off = [("record_response", "0"), ("preserve_method", "false"), ("url", "")];
     assert_eq!(app.form(Some(&ada), &path, &off).await.status, 303);
     assert_eq!(stored().await, (0, false, url));
+    for (text, is_valid, expected) in
+        [("302, 409", true, "{302,409}"), ("3xx", false, "{302,409}"), ("", true, "{}")]
+    {
+        let page = app.form(Some(&ada), &path, &[("success_statuses", text)]).await;
+        let row = app.db.query_one("select success_statuses::text from push_subscriptions", &[]).await;
+        assert_eq!((page.status == 303, row.get::<_, &str>(0)), (is_valid, expected));
+    }
     let invalid = [("max_in_flight", "5000"), ("rate", "7"), ("record_response", "1024")];
     let page = app.form(Some(&ada), &path, &invalid).await;
     assert!((400..500).contains(&page.status) && page.text().contains("value=\"5000\""), "{}", page.text());

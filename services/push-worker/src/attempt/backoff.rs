@@ -29,9 +29,8 @@ pub fn wait(
 /// Parses `Retry-After` (RFC 9110, section 10.2.3): seconds, or an HTTP date in one of its three formats.
 pub fn retry_after(value: &str, now: OffsetDateTime) -> Option<Duration> {
     let value = value.trim();
-    if !value.is_empty() && value.bytes().all(|b| b.is_ascii_digit()) {
-        // A number that is too large for the type exceeds the limit of a day anyway.
-        return Some(Duration::from_secs(value.parse().unwrap_or(u64::MAX / 2)));
+    if let Some(wait) = hooks_http1::retry_after::seconds(value) {
+        return Some(wait);
     }
     let at = OffsetDateTime::from(httpdate::parse_http_date(value).ok()?);
     Some(Duration::try_from(at - now).unwrap_or(Duration::ZERO))
@@ -70,13 +69,14 @@ mod tests {
     fn every_format_of_retry_after_is_parsed() {
         let now = datetime!(2030-01-01 00:00 UTC);
         let read = |text| retry_after(text, now);
+        assert_eq!(read("60.5"), Some(Duration::from_millis(60_500)));
         assert_eq!(read(" 120 "), Some(Duration::from_secs(120)));
         assert_eq!(read("Tue, 01 Jan 2030 00:10:00 GMT"), Some(Duration::from_secs(600)));
         assert_eq!(read("Tuesday, 01-Jan-30 00:10:00 GMT"), Some(Duration::from_secs(600)));
         assert_eq!(read("Tue Jan  1 00:10:00 2030"), Some(Duration::from_secs(600)));
         assert_eq!(read("Mon, 31 Dec 2029 00:10:00 GMT"), Some(Duration::ZERO));
         assert!(read("99999999999999999999999").is_some_and(|wait| wait > MAX_RETRY_AFTER));
-        for text in ["", "soon", "-5", "1.5", "Tue, 99 Jan 2030"] {
+        for text in ["", "soon", "-5", "1.5.0", ".", "1e3", "inf", "NaN", "Tue, 99 Jan 2030"] {
             assert_eq!(read(text), None, "{text}");
         }
     }

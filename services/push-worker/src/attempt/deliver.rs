@@ -2,7 +2,7 @@
 
 use crate::attempt::backoff;
 use crate::attempt::config::WorkerConfig;
-use crate::attempt::credentials::Token;
+use crate::attempt::credentials::{Token, TokenError};
 use crate::attempt::erasure_check::ErasureCheck;
 use crate::attempt::job::{Finished, Job, Report};
 use crate::attempt::network::Network;
@@ -24,6 +24,7 @@ use hooks_core::db::Pool;
 use hooks_core::event::Event;
 use hooks_core::spans::Spans;
 use hooks_http1::destination::{Blocked, ResolveError};
+use hooks_http1::redirect;
 use hooks_outgoing::{Draft, Label};
 use std::net::SocketAddr;
 use std::panic::AssertUnwindSafe;
@@ -102,7 +103,10 @@ pub struct Ended {
     sent: bool,
     pub outcome: Outcome,
     pub status: Option<u16>,
+    /// Members, logs and alerts get this text.
     pub error: Option<String>,
+    /// The error with details that only administrators may see. Only tests store it.
+    pub admin_error: Option<String>,
     pub error_kind: Option<ErrorKind>,
     is_script_error: bool,
     pub retry_after: Option<Duration>,
@@ -121,6 +125,7 @@ impl Ended {
             outcome,
             status: None,
             error,
+            admin_error: None,
             error_kind: None,
             is_script_error: false,
             retry_after: None,
@@ -171,7 +176,8 @@ pub async fn deliver(deliverer: &Deliverer, mut job: Job) -> Report {
         bytes => bytes.max(0) as usize,
     });
     let sample = Sample {
-        status: ended.status,
+        // One of `success_statuses` must open the window as 2xx does.
+        status: if ended.outcome == Outcome::Succeeded { Some(200) } else { ended.status },
         took: ended.took,
         retry_after: ended.retry_after,
         is_retry: attempts > 1,
@@ -301,13 +307,18 @@ pub async fn compose<'a>(
         None => shape.draft(event).map_err(|error| Ended::unsendable(error.message))?,
     };
     let token = shape.credentials.token(network, &subscription.config, destination.deadline).await;
-    let token =
-        token.map_err(|error| Ended::unsendable(format!("the OAuth2 token request failed: {error}")))?;
+    let token = token.map_err(|error| without_token(&error))?;
     let now = network.clock.now();
     let outgoing = shape
         .finish(draft, token.as_deref(), event, label, now)
         .map_err(|error| Ended::unsendable(error.message))?;
     Ok(Composed { outgoing, shape, config: &subscription.config, token })
+}
+
+fn without_token(error: &TokenError) -> Ended {
+    let text = format!("the OAuth2 token request failed: {error}");
+    let admin_error = error.detail().map(|detail| outcome::storable(&format!("{text}: {detail}")));
+    Ended { admin_error, ..Ended::unsendable(text) }
 }
 
 /// Sends the request and interprets the response. Returns None if its erasure check does not pass.
@@ -322,11 +333,15 @@ pub async fn send(network: &Network, composed: Composed<'_>, destination: Destin
         Err(SendError::Unsendable(error)) => return Some(Ended::unsendable(error.message)),
         Err(SendError::Withheld) => return None,
     };
-    if let (401, Some(token)) = (response.status, &token) {
-        shape.credentials.token_was_rejected(token);
+    let outcome = shape.outcome(response.status);
+    match &token {
+        Some(token) if response.status == 401 => shape.credentials.token_was_rejected(token),
+        Some(_) if outcome == Outcome::Succeeded => shape.credentials.token_was_accepted(),
+        _ => {}
     }
-    let body = shape.credentials.masked(&response.body, RESPONSE_LIMIT, token.as_deref(), &other_secrets);
-    Some(responded(&network.clock, &response, body))
+    let masked =
+        |text: &[u8]| shape.credentials.masked(text, RESPONSE_LIMIT, token.as_deref(), &other_secrets);
+    Some(responded(&network.clock, &response, outcome, masked))
 }
 
 /// Sends a probe. Fails if it ends before its request.
@@ -339,17 +354,30 @@ pub async fn probe(network: &Network, subscription: &PreparedSubscription) -> Re
         .ok_or_else(|| Ended::unsendable(SendError::Withheld.to_string()))
 }
 
-/// `body` is the part of the response that may be stored.
-fn responded(clock: &Clock, response: &Response, body: Vec<u8>) -> Ended {
-    let outcome = Outcome::from_status(response.status);
-    let retry_after =
-        matches!(response.status, 429 | 503).then_some(response.retry_after.as_deref()).flatten();
+/// `masked` removes the request's credentials from a part of the response.
+fn responded(
+    clock: &Clock,
+    response: &Response,
+    outcome: Outcome,
+    masked: impl Fn(&[u8]) -> Vec<u8>,
+) -> Ended {
+    let (status, has_failed) = (response.status, outcome != Outcome::Succeeded);
+    let error = |shown: fn(&str) -> String| match &response.location {
+        Some(location) => {
+            let target = shown(&String::from_utf8_lossy(&masked(location.as_bytes())));
+            outcome::storable(&format!("the receiver redirects to {target} (status {status})"))
+        }
+        None => format!("the receiver responded with status {status}"),
+    };
+    let retry_after = response.retry_after.as_deref().filter(|_| has_failed);
+    // The body of a redirect usually repeats the whole target, with its query.
+    let body = if response.location.is_some() { Vec::new() } else { masked(&response.body) };
     Ended {
         outcome,
         sent: true,
-        status: Some(response.status),
-        error: (outcome != Outcome::Succeeded)
-            .then(|| format!("the receiver responded with status {}", response.status)),
+        status: Some(status),
+        error: has_failed.then(|| error(redirect::origin)),
+        admin_error: has_failed.then(|| error(redirect::target)),
         retry_after: retry_after
             .and_then(|value| backoff::retry_after(value, clock.now()))
             .map(|wait| wait.min(backoff::MAX_RETRY_AFTER)),

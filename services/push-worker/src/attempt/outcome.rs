@@ -32,7 +32,10 @@ pub fn judge(
 
 /// Whether the receiver is unreachable, or a gateway in front of it says so.
 pub fn is_down(outcome: Outcome, status: Option<u16>) -> bool {
-    matches!(outcome, Outcome::Timeout | Outcome::NetworkError) || matches!(status, Some(502..=504))
+    matches!(
+        (outcome, status),
+        (Outcome::Timeout | Outcome::NetworkError, _) | (Outcome::HttpError, Some(502..=504))
+    )
 }
 
 /// Shortens an error text and replaces control characters. PostgreSQL cannot store U+0000.

@@ -3,8 +3,8 @@
 use crate::attempt::credentials::{Credentials, Token};
 use crate::attempt::sender::Outgoing;
 use bytes::Bytes;
-use hooks_api::FieldError;
 use hooks_api::push::settings::Settings;
+use hooks_api::{FieldError, Outcome};
 use hooks_core::event::Event;
 use hooks_core::{ExposeSecret as _, Secret};
 use hooks_http1::Request;
@@ -21,6 +21,7 @@ pub struct Shape {
     /// Where the source has or had its credentials.
     locations: Locations,
     pub credentials: Credentials,
+    success_statuses: Vec<u16>,
 }
 
 impl Shape {
@@ -33,6 +34,7 @@ impl Shape {
             preserve_path,
             forward_credentials,
             keep_proxy_headers,
+            success_statuses,
             // Read by `Credentials`.
             headers: _,
             basic_auth: _,
@@ -62,7 +64,16 @@ impl Shape {
             signing,
             secrets,
         };
-        Ok(Self { plan, locations, credentials })
+        Ok(Self { plan, locations, credentials, success_statuses: success_statuses.clone() })
+    }
+
+    /// What a response with this status means for the subscription.
+    pub fn outcome(&self, status: u16) -> Outcome {
+        if self.success_statuses.contains(&status) {
+            Outcome::Succeeded
+        } else {
+            Outcome::from_status(status)
+        }
     }
 
     pub fn event<'a>(&'a self, event: &'a Event) -> hooks_outgoing::Event<'a> {
@@ -98,7 +109,13 @@ impl Shape {
         let bearer = token.map(|token| token.value.expose());
         let finished = draft.finish(&self.event(event), &self.plan, bearer, label, now);
         let (url, request) = finished.map_err(|error| error.to_string())?;
-        Ok(Outgoing { url, request, tls: self.credentials.tls.clone(), erasure_check: None })
+        Ok(Outgoing {
+            url,
+            request,
+            tls: self.credentials.tls.clone(),
+            erasure_check: None,
+            needed_body: None,
+        })
     }
 
     /// A request without an event, a signature or credentials in headers, so that no handler can mistake it for a delivery.
@@ -108,7 +125,7 @@ impl Shape {
         let mut request =
             Request { method: "OPTIONS".to_owned(), target, headers: Vec::new(), body: Bytes::new() };
         request.add("User-Agent", USER_AGENT);
-        Outgoing { url, request, tls: self.credentials.tls.clone(), erasure_check: None }
+        Outgoing { url, request, tls: self.credentials.tls.clone(), erasure_check: None, needed_body: None }
     }
 
     /// The secrets in a request besides those of [`Credentials`]: the sender's, and the signing secret, which some schemes

@@ -65,13 +65,18 @@ pub struct Outgoing {
     /// The sender checks it when it has a connection. None if the request contains no stored event.
     #[debug(skip)]
     pub erasure_check: Option<ErasureCheck>,
+    /// Set if the status is not enough: how many bytes of the response body to read, until the deadline.
+    pub needed_body: Option<usize>,
 }
 
 /// A response with the beginning of its body.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Response {
     pub status: u16,
+    /// Only with 429 and 503.
     pub retry_after: Option<String>,
+    /// The `Location` of a redirect. It can contain secrets.
+    pub location: Option<String>,
     pub body: Bytes,
     /// From sending the request to the status, without connecting.
     pub took: Duration,
@@ -152,7 +157,13 @@ impl HttpSender {
             reason = ended(deadline, cut) => timeout(LAST_LOOK, sending).await.map_err(|_| reason)?,
         };
         match responded {
-            Ok(response) => Ok(Exchanged { response, peer, route, took: began.elapsed() }),
+            Ok(response) => Ok(Exchanged {
+                response,
+                peer,
+                route,
+                took: began.elapsed(),
+                needed_body: outgoing.needed_body,
+            }),
             Err(error) => Err(failed_exchange(&error, was_kept)),
         }
     }
@@ -202,24 +213,31 @@ struct Exchanged {
     peer: SocketAddr,
     route: Route,
     took: Duration,
+    needed_body: Option<usize>,
 }
 
 impl Exchanged {
     /// Reads the body. The status is final, whatever the body does.
     async fn finish(mut self, connector: &Connector, deadline: Instant, cut: &CancellationToken) -> Response {
         let mut body = Vec::new();
-        let end = deadline.min(Instant::now() + BODY_TIME);
+        let (limit, end) = match self.needed_body {
+            Some(limit) => (limit, deadline),
+            None => (BODY_LIMIT, deadline.min(Instant::now() + BODY_TIME)),
+        };
         let whole = tokio::select! {
             // Read first, to keep what has arrived before the cut.
             biased;
-            read = timeout_at(end, self.response.read_body(BODY_LIMIT, &mut body, BODY_LIMIT)) => {
+            read = timeout_at(end, self.response.read_body(limit, &mut body, limit)) => {
                 matches!(read, Ok(Ok(true)))
             }
             () = cut.cancelled() => false,
         };
+        let (head, status) = (&self.response.head, self.response.head.status);
+        let retry_after = hooks_http1::retry_after::value(status, |name| head.header(name));
         let response = Response {
-            status: self.response.head.status,
-            retry_after: self.response.head.header("retry-after").map(str::to_owned),
+            status,
+            retry_after: retry_after.filter(|_| matches!(status, 429 | 503)).map(str::to_owned),
+            location: head.header("location").filter(|_| (300..400).contains(&status)).map(str::to_owned),
             body: body.into(),
             took: self.took,
         };
@@ -266,7 +284,7 @@ mod tests {
         let cut = CancellationToken::new();
         cut.cancel();
         let deadline = Instant::now() + Duration::from_secs(60);
-        let exchanged = Exchanged { response, peer, route, took: Duration::ZERO };
+        let exchanged = Exchanged { response, peer, route, took: Duration::ZERO, needed_body: None };
         let connector = Connector::new(hooks_http1::tls().expect("TLS"), None);
         let response = exchanged.finish(&connector, deadline, &cut).now_or_never().expect("at once");
         assert_eq!((response.status, &response.body[..]), (200, &b"half"[..]));

@@ -216,8 +216,76 @@ async fn failed_token_request_is_unsendable_even_with_status_410() {
     assert_eq!(unsent_reason(&rig, &subscription).await, expected);
     assert_eq!(rig.unsent(&subscription).await.1.counts(), ("pending", 0, 0));
     let test = test_request(&rig, &subscription).await;
-    assert_eq!((test.outcome, test.error.as_deref()), (Some(Outcome::Unsendable), Some(expected)));
+    assert_eq!(
+        (test.outcome, test.error),
+        (Some(Outcome::Unsendable), Some(format!("{expected}: *** is wrong")))
+    );
     assert!(test.response.is_none() && receiver.requests_to("/").is_empty());
+}
+
+#[tokio::test]
+async fn secret_is_sent_as_it_is_to_a_server_that_does_not_decode_it() {
+    // `id:ab%2Bc%2Fd%3D` and `id:ab+c/d=`
+    let (encoded, plain) = ("Basic aWQ6YWIlMkJjJTJGZCUzRA==", "Basic aWQ6YWIrYy9kPQ==");
+    let (rig, receiver) = (Rig::new().await, Receiver::start().await);
+    receiver.respond_with("/token", move |request| match authorization(request) == plain {
+        true => Script::status(200).body(r#"{"access_token":"token","expires_in":0.000001}"#),
+        false => Script::status(401).body(r#"{"error":"invalid_client"}"#),
+    });
+    let settings = |secret: &str| {
+        let oauth2 = json!({"token_url": receiver.url("/token"), "client_id": "id", "client_secret": secret});
+        json!({"oauth2": oauth2, "ordered": true})
+    };
+    subscribe(&rig, "one", &receiver.url("/"), settings("ab+c/d=")).await;
+    rig.events(2).await;
+    let _worker = rig.worker("").await;
+    delivered(&rig, 2).await;
+    let requests = receiver.requests_to("/token");
+    assert_eq!(requests.iter().map(authorization).collect::<Vec<_>>(), [encoded, plain, plain]);
+    for (name, secret, total) in [("one-form", "wrong", 4), ("two-forms", "wrong=", 6)] {
+        test_request(&rig, &subscribe(&rig, name, &receiver.url("/"), settings(secret)).await).await;
+        assert_eq!(receiver.requests_to("/token").len(), total);
+    }
+}
+
+#[tokio::test]
+async fn only_a_test_shows_the_details_of_a_failed_token_request() {
+    let (rig, receiver) = (Rig::new().await, Receiver::start().await);
+    receiver.respond_with("/expired", |request| {
+        let text = format!("AADSTS7000222: {} is expired.", authorization(request));
+        Script::status(401).body(json!({"error": "invalid_client", "error_description": text}).to_string())
+    });
+    receiver.respond("/moved", Script::redirect("https://example.com/v2?key=s3cret"));
+    receiver
+        .respond("/huge", Script::status(200).body(json!({"access_token": "t".repeat(300_000)}).to_string()));
+    let moved = "to https://example.com (status 302); set token_url to the final URL";
+    let mut all = Vec::new();
+    for (path, error, detail) in [
+        ("/expired", "401 (invalid_client)", ": AADSTS7000222: *** is expired."),
+        ("/moved", moved, ": https://example.com/v2"),
+        ("/huge", "longer than the limit of 256 KiB", ""),
+    ] {
+        let settings = json!({"oauth2": oauth2(&receiver.url(path))});
+        all.push((subscribe(&rig, &path[1..], &receiver.url("/"), settings).await, error, detail));
+    }
+    rig.events(1).await;
+    let _worker = rig.worker(LONG_WAIT).await;
+    for (subscription, error, detail) in all {
+        let reason = unsent_reason(&rig, &subscription).await;
+        assert!(reason.ends_with(error), "{reason}");
+        assert_eq!(test_request(&rig, &subscription).await.error, Some(reason + detail));
+    }
+}
+
+#[tokio::test]
+async fn token_of_18_kilobytes_is_used() {
+    let (rig, receiver, token) = (Rig::new().await, Receiver::start().await, "t".repeat(18_000));
+    receiver.respond("/token", Script::status(200).body(json!({"access_token": token}).to_string()));
+    subscribe(&rig, "one", &receiver.url("/"), json!({"oauth2": oauth2(&receiver.url("/token"))})).await;
+    rig.events(1).await;
+    let _worker = rig.worker("").await;
+    delivered(&rig, 1).await;
+    assert_eq!(authorization(&receiver.requests_to("/")[0]), format!("Bearer {token}"));
 }
 
 #[tokio::test]

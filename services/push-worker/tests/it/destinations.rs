@@ -27,14 +27,7 @@ impl Sender for Counting {
         _: &'a CancellationToken,
     ) -> BoxFuture<'a, Result<Response, SendError>> {
         self.0.fetch_add(1, Ordering::SeqCst);
-        Box::pin(async {
-            Ok(Response {
-                status: 200,
-                retry_after: None,
-                body: Default::default(),
-                took: Default::default(),
-            })
-        })
+        Box::pin(async { Ok(Response { status: 200, ..Response::default() }) })
     }
 }
 

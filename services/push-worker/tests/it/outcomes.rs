@@ -165,12 +165,22 @@ async fn wk5_retry_after_is_honoured_up_to_a_day() {
         ("date", date, 570.0..601.0, "retry_after"),
         ("absurd", "99999999".to_owned(), 86_390.0..86_401.0, "retry_after"),
         ("garbage", "soon".to_owned(), 0.5..5.6, "schedule"),
+        ("decimal", "60.5".to_owned(), 30.0..61.0, "retry_after"),
     ];
     let mut all = Vec::new();
     for (name, value, expected, reason) in cases {
         let path = format!("/{name}");
         receiver.respond(&path, Script::status(503).header("Retry-After", value));
         all.push((rig.subscribe(name, &receiver.url(&path)).await, expected, reason));
+    }
+    for (name, status, reset_after, expected) in [
+        ("discord", 429, "187.6", 150.0..188.0),
+        ("unreadable", 429, "soon", 1_840.0..1_877.0),
+        ("not-limited", 503, "187.6", 1_840.0..1_877.0),
+    ] {
+        let (path, script) = (format!("/{name}"), Script::status(status).header("Retry-After", "1876"));
+        receiver.respond(&path, script.header("X-RateLimit-Reset-After", reset_after));
+        all.push((rig.subscribe(name, &receiver.url(&path)).await, expected, "retry_after"));
     }
     rig.events(1).await;
     let worker = rig.worker("").await;
@@ -196,6 +206,22 @@ async fn wk6_redirects_are_not_followed() {
     until(TIMEOUT, "five rescheduled", async || rig.count("pending").await == 5).await;
     worker.stop().await;
     assert!(receiver.requests_to("/good").is_empty());
+}
+
+#[tokio::test]
+async fn success_statuses_neither_disable_nor_pause_the_subscription() {
+    let (rig, receiver) = (Rig::new().await, Receiver::start().await);
+    let target = "https://example.com/echo?key=s3cret";
+    let limited = Script::status(429).header("Retry-After", "300");
+    receiver.respond_in_turn("/", [Script::status(410), limited, Script::redirect(target).body(target)]);
+    let settings =
+        serde_json::json!({"success_statuses": [302, 410, 429], "ordered": true, "record_response": 99});
+    crate::credentials::subscribe(&rig, "one", &receiver.url("/"), settings).await;
+    rig.events(3).await;
+    let _worker = rig.worker(LONG_WAIT).await;
+    crate::credentials::delivered(&rig, 3).await;
+    let clean = "select from attempts where status > 299 and error is null and response is null";
+    assert_eq!((rig.db.query(clean, &[]).await.len(), receiver.requests().len()), (3, 3));
 }
 
 /// A sender that panics for one path.

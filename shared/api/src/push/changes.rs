@@ -60,6 +60,7 @@ settings_change! {
     forward_credentials: bool,
     keep_proxy_headers: bool,
     record_response: i32,
+    success_statuses: Vec<u16>,
     retry: Option<Value>,
     preserve_path: bool,
     headers: Option<Headers>,

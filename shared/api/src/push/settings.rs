@@ -47,6 +47,9 @@ pub struct Settings {
     pub keep_proxy_headers: bool,
     /// Bytes of each response to store, at most 1,024.
     pub record_response: i32,
+    /// Statuses that count as success besides 2xx, such as 302 for Google Apps Script. Redirects are never followed.
+    #[serde(default)]
+    pub success_statuses: Vec<u16>,
     /// The waits between attempts, as `{schedule: [5s, 1m, …]}`; the service's own schedule if it is missing.
     #[schema(value_type = Option<Object>)]
     pub retry: Option<Value>,
@@ -79,6 +82,7 @@ impl Default for Settings {
             forward_credentials: false,
             keep_proxy_headers: false,
             record_response: 0,
+            success_statuses: Vec::new(),
             retry: None,
             preserve_path: false,
             headers: None,
@@ -201,6 +205,7 @@ impl Settings {
             max_in_flight,
             rate,
             record_response,
+            success_statuses,
             retry,
             // Every value is valid.
             resign: _,
@@ -231,6 +236,9 @@ impl Settings {
         );
         let stored = (0..=1024).contains(record_response);
         check("record_response", expect(stored, "must be from 0 to 1024 bytes"));
+        let are_statuses =
+            success_statuses.len() <= 32 && success_statuses.iter().all(|status| (200..600).contains(status));
+        check("success_statuses", expect(are_statuses, "must be at most 32 statuses from 200 to 599"));
         if let Some(Err(error)) = retry.as_ref().map(RetrySchedule::from_value) {
             check(format!("retry.{}", error.field).trim_end_matches('.'), Err(error.message.into()));
         }

@@ -112,7 +112,13 @@ impl HttpClient for RuntimeClient {
         let sent = self.runtime.spawn(async move { client.send_bytes(request).await }).await?;
         match &sent {
             Ok(response) if response.status().is_success() => self.log_change(None),
-            Ok(response) => self.log_change(Some(&format!("it responded with {}", response.status()))),
+            Ok(response) => {
+                let note = hooks_http1::redirect::note(
+                    response.status().as_u16(),
+                    response.headers().get("location"),
+                );
+                self.log_change(Some(&format!("it responded with {}{note}", response.status())));
+            }
             Err(error) => self.log_change(Some(&without_url(error))),
         }
         sent

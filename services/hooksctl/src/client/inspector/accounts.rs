@@ -46,6 +46,7 @@ impl Inspector {
     fn explain_pairing(&self, rejection: &Rejection) -> CommandError {
         let (inspector, message) = (format!("the inspector at {}", self.base), &rejection.message);
         match rejection.status.as_u16() {
+            status @ 300..400 => CommandError::failed(self.redirects(status, rejection.location.as_deref())),
             403 => CommandError::rejected(format!(
                 "{inspector}: the request was denied in the browser ({message})"
             )),

@@ -61,7 +61,7 @@ async fn print(inspector: &Inspector, detail: &DeliveryDetail, arguments: &str) 
     }
     line("")?;
     print_attempts(detail)?;
-    if last.is_some_and(|last| last.status >= Some(400) && last.response.is_none())
+    if last.is_some_and(|last| last.status >= Some(400) && last.error.is_some() && last.response.is_none())
         && inspector.subscription(&delivery.subscription_id).await?.settings.record_response == 0
     {
         let record = format!("hooksctl push update {name} --record-response 1024");

@@ -56,6 +56,10 @@ fn health(endpoint: &Endpoint, response: reqwest::Result<reqwest::Response>, too
         Ok(response) if response.status().is_success() => {
             Finding::good(name, format!("{} responds in {}", endpoint.base, latency(took)))
         }
+        Ok(response) if response.status().is_redirection() => {
+            let location = response.headers().get("location").and_then(|value| value.to_str().ok());
+            Finding::bad(name, endpoint.redirects(response.status().as_u16(), location))
+        }
         Ok(response) => Finding::bad(
             name,
             format!(

@@ -154,6 +154,9 @@ pub struct UpdateArgs {
     /// Use the default retry schedule
     #[arg(long, conflicts_with = "retry")]
     no_retry: bool,
+    /// Count only 2xx as success
+    #[arg(long, conflicts_with = "success_statuses", hide_short_help = true)]
+    no_success_statuses: bool,
     /// Stop appending the event's path and query
     #[arg(long, conflicts_with = "preserve_path", hide_short_help = true)]
     no_preserve_path: bool,
@@ -170,6 +173,7 @@ pub async fn update(global: &Global, args: UpdateArgs) -> Result<()> {
         r#where: if args.no_where { Some(None) } else { given.r#where },
         rate: if args.no_rate { Some(None) } else { given.rate },
         retry: if args.no_retry { Some(None) } else { given.retry },
+        success_statuses: if args.no_success_statuses { Some(Vec::new()) } else { given.success_statuses },
         preserve_path: if args.no_preserve_path { Some(false) } else { given.preserve_path },
         ..given
     };

@@ -95,6 +95,11 @@ pub struct Settings {
     /// Bytes to store of each response, up to 1024
     #[arg(long, value_name = "N", hide_short_help = true)]
     record_response: Option<i32>,
+    /// Statuses that count as success besides 2xx, such as 302,409
+    ///
+    /// Google Apps Script responds with 302 after it has done the work. Redirects are never followed.
+    #[arg(long, value_delimiter = ',', value_name = "LIST", hide_short_help = true)]
+    success_statuses: Option<Vec<u16>>,
     /// Waits between attempts, such as '["5s","1m"]'
     #[arg(long, value_parser = retry, value_name = "JSON")]
     retry: Option<Value>,
@@ -137,6 +142,7 @@ impl Settings {
             forward_credentials: self.forward_credentials,
             keep_proxy_headers: self.keep_proxy_headers,
             record_response: self.record_response,
+            success_statuses: self.success_statuses,
             retry: self.retry.map(Some),
             headers,
             basic_auth,

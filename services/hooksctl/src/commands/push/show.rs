@@ -211,6 +211,7 @@ fn setting_rows(subscription: &Subscription) -> Vec<(&'static str, String)> {
         forward_credentials,
         keep_proxy_headers,
         record_response,
+        success_statuses,
         retry,
         preserve_path,
         // The heading.
@@ -230,6 +231,7 @@ fn setting_rows(subscription: &Subscription) -> Vec<(&'static str, String)> {
     };
     let rate = rate.map(|rate| format!(", {rate} per second")).unwrap_or_default();
     let window = window::describe(subscription.window.into(), subscription.window_reason);
+    let statuses: Vec<String> = success_statuses.iter().map(u16::to_string).collect();
     vec![
         ("URL", printable(url)),
         ("Filter", printable(&filter_text(&subscription.settings).unwrap_or_default())),
@@ -246,6 +248,7 @@ fn setting_rows(subscription: &Subscription) -> Vec<(&'static str, String)> {
         ("Renewal", text_if(!resign, "does not renew the provider's signature")),
         ("Limits", format!("{concurrency}{rate}")),
         ("Window", text_if(!ordered, &window)),
+        ("Success", text_if(!statuses.is_empty(), &format!("2xx, {}", statuses.join(", ")))),
         // As `--retry` takes it.
         (
             "Retries",

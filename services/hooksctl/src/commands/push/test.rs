@@ -8,8 +8,8 @@ use crate::output::delivery::RequestResult;
 use crate::output::fields::json_line;
 use crate::output::{Mark, Paint, duration, excerpt, is_unicode, printable, prose, with_commands};
 use anyhow::Result;
-use hooks_api::SubscriptionId;
 use hooks_api::push::{TestResult, TestState};
+use hooks_api::{Outcome, SubscriptionId};
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -39,7 +39,7 @@ pub async fn run(global: &Global, args: Args) -> Result<()> {
     let result = unless_interrupted(wait(&inspector, &id, &test_id)).await?;
     let TestResult { test, note } = &result;
     let mark = match test.status {
-        Some(200..300) => Mark::Good,
+        _ if test.outcome == Some(Outcome::Succeeded) => Mark::Good,
         Some(400 | 401 | 403) if note.is_some() => Mark::Warning,
         _ => Mark::Bad,
     };
@@ -51,6 +51,12 @@ pub async fn run(global: &Global, args: Args) -> Result<()> {
         prose(&format!("{sign} test → {name}    {}, {took}", RequestResult::from(test)))?;
         let response = test.response.as_ref().map(|response| excerpt(response.0.as_bytes()));
         response.into_iter().chain(note.as_deref().map(printable)).try_for_each(|text| prose(&text))?;
+        if let (Mark::Bad, Some(status @ 300..400)) = (mark, test.status) {
+            prose(&format!(
+                "Redirects are not followed. Change the URL, or set --success-statuses {status} if the receiver \
+                 has done the work."
+            ))?;
+        }
     }
     if mark == Mark::Bad { Err(CommandError::silent(Exit::Failure).into()) } else { Ok(()) }
 }

@@ -163,7 +163,9 @@ fn planned(detail: &DeliveryDetail) -> Markup {
 fn unrecorded(context: &RequestContext, data: &EventData) -> Markup {
     let silent = |detail: &&DeliveryDetail| {
         let last = detail.attempt_history.last();
-        last.is_some_and(|last| last.status.is_some_and(|status| status >= 300) && last.response.is_none())
+        last.is_some_and(|last| {
+            last.status >= Some(400) && last.outcome != Outcome::Succeeded && last.response.is_none()
+        })
     };
     let failing = data.deliveries.iter().find(silent);
     let found = failing.and_then(|detail| {

@@ -341,8 +341,10 @@ async fn subscription_problem(context: &RequestContext, row: &Row, detailed: boo
         (capped(subscription.failed, "delivery")) " failed."
         @if let Some(last) = &newest && let Some(at) = last.completed_at {
             @match (last.last_status, &last.last_error) {
+                (None | Some(300..400), Some(error)) => {
+                    " Last attempt: " (prose(error)) ", " (when(at)) "."
+                },
                 (Some(status), _) => { " Last response: " (status) ", " (when(at)) "." },
-                (None, Some(error)) => { " Last attempt: " (prose(error)) ", " (when(at)) "." },
                 (None, None) => {},
             }
         }

@@ -77,7 +77,7 @@ fn row(number: i32, attempt: &Attempt) -> Markup {
             (sign(if good { Tone::Good } else { Tone::Bad })) " "
             @match attempt.status { Some(code) => (status_text(code)), None => { "It " (description) } }
             @if attempt.late { span.faint { ", late: another worker had taken over" } }
-            @if let Some(error) = attempt.error.as_ref().filter(|_| attempt.status.is_none()) {
+            @if let Some(error) = &attempt.error && matches!(attempt.status, None | Some(300..400)) {
                 small { (error) }
             }
             @if let Some(stored) = attempt.signature { small { (signature(stored)) } }

@@ -35,6 +35,7 @@ pub fn show(context: &RequestContext, subscription: &Subscription, sent: Option<
         forward_credentials,
         keep_proxy_headers,
         record_response,
+        success_statuses,
         preserve_path,
         // Not shown, because its query may contain a credential.
         url: _,
@@ -53,6 +54,7 @@ pub fn show(context: &RequestContext, subscription: &Subscription, sent: Option<
     let own = [(signing.as_str(), signing.as_str())];
     let schemes: Vec<(&str, &str)> = SIGNING.iter().chain(own.iter().filter(|_| !known)).copied().collect();
     let rate = rate.map(|rate| rate.to_string()).unwrap_or_default();
+    let statuses: Vec<String> = success_statuses.iter().map(u16::to_string).collect();
     let orders = [("false", "Fastest"), ("true", "In order")];
     let failures = [("park", "Continue with the next event"), ("stop", "Disable the subscription")];
     let recorded = if record_response > 0 { record_response } else { DEFAULT_RECORDED_BYTES };
@@ -108,6 +110,16 @@ pub fn show(context: &RequestContext, subscription: &Subscription, sent: Option<
             "Only with Order set to In order: what happens after the last attempt.",
             &failures,
             on_failure.as_str(),
+        ))
+        (field(
+            "success_statuses",
+            "Other successful statuses",
+            "Besides 2xx, such as 302 for Google Apps Script. Separate them with commas. These responses are \
+             not retried.",
+            |id, hint| html! {
+                input.short id=(id) aria-describedby=(hint) name="success_statuses"
+                    value=(statuses.join(", ")) autocomplete="off";
+            },
         ))
         (select("signing", "Signature", SIGNATURE_HINT, &schemes, &signing))
         div {
@@ -190,6 +202,7 @@ fn plain_changes(form: &Pairs, present: &Settings) -> Map<String, Value> {
     settings.retain(|name, _| form.raw(name).is_some() && name.parse::<EncryptedSetting>().is_err());
     // An empty URL keeps the current one.
     settings.retain(|name, _| name != "url" || form.has(name));
+    let number = |text: &str| serde_json::from_str(text).unwrap_or_else(|_| Value::from(text));
     for (name, setting) in &mut settings {
         // A checked box follows a hidden field with the value for an unchecked one.
         let text = form.all(name).last().unwrap_or_default().trim();
@@ -197,8 +210,9 @@ fn plain_changes(form: &Pairs, present: &Settings) -> Map<String, Value> {
             _ if name == "where" => read_filter(text),
             Value::Bool(_) => Value::from(text == "true"),
             Value::String(_) => Value::from(text),
+            Value::Array(_) => text.split([',', ' ']).filter(|item| !item.is_empty()).map(number).collect(),
             _ if text.is_empty() => Value::Null,
-            _ => serde_json::from_str(text).unwrap_or_else(|_| Value::from(text)),
+            _ => number(text),
         };
     }
     settings.retain(|name, setting| present.get(name) != Some(setting));

@@ -79,7 +79,10 @@ pub fn blocker(subscription: &Subscription, metrics: &Activity) -> Markup {
 /// What an operator can do about a failing receiver.
 fn next_step(status: Option<i32>) -> &'static str {
     match status {
-        Some(300..400) => "Redirects are not followed: change the URL to where they lead.",
+        Some(300..400) => {
+            "Redirects are not followed. Change the URL (a test shows the target's path), or add the status to \
+             the successful ones."
+        }
         Some(400 | 401 | 403) => "Check the secret with which the receiver verifies signatures.",
         Some(404 | 405) => "Check the path of the URL.",
         Some(429) => "Set a rate limit.",

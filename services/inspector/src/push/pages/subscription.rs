@@ -140,6 +140,7 @@ fn facts(subscription: &Subscription, notes: &[String]) -> Markup {
         forward_credentials: _,
         keep_proxy_headers: _,
         record_response: _,
+        success_statuses: _,
         // Shown by their names.
         headers: _,
         basic_auth: _,

@@ -193,6 +193,9 @@ pub async fn show_test(context: RequestContext) -> Result<Response, Error> {
         (TestState::Expired, _) => {
             (Tone::Bad, sentence("No push-worker sent the test. Check that one is running."))
         }
+        (TestState::Finished, Some(300..400)) if test.error.is_some() => {
+            (Tone::Bad, sentence(test.error.as_deref().unwrap_or_default()))
+        }
         (TestState::Finished, Some(status)) => (
             if test.error.is_none() { Tone::Good } else { Tone::Bad },
             sentence(&format!(

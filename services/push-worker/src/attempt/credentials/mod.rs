@@ -81,6 +81,13 @@ impl Credentials {
         }
     }
 
+    /// Reports that a request with a token has succeeded.
+    pub fn token_was_accepted(&self) {
+        if let Some((_, cache)) = &self.oauth2 {
+            cache.reset_pause();
+        }
+    }
+
     /// The first `limit` bytes of a response body, with `***` in place of the credentials of its request.
     pub fn masked(&self, body: &[u8], limit: usize, token: Option<&Token>, others: &Secrets) -> Vec<u8> {
         mask::masked(

@@ -1,17 +1,20 @@
 //! Requests tokens with the client credentials grant (RFC 6749, section 4.4).
 
 use super::basic_auth::basic;
-use super::token::{Token, TokenError};
+use super::token::{MAX_RESPONSE_BYTES, Token, TokenError};
+use crate::attempt::backoff;
 use crate::attempt::config::WorkerConfig;
 use crate::attempt::network::Network;
 use crate::attempt::sender::{Outgoing, Response};
 use hooks_api::push::encrypted::{ClientAuth, OAuth2};
 use hooks_http1::destination::ResolveError;
-use hooks_http1::{Request, TlsClient, request_target};
+use hooks_http1::{Request, TlsClient, redirect, request_target};
 use hooks_outgoing::USER_AGENT;
 use hooks_verify::mask::Secrets;
 use serde_json::Value;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
+use time::OffsetDateTime;
 use tokio::time::{Instant, timeout_at};
 use url::form_urlencoded::{Serializer, byte_serialize};
 
@@ -21,22 +24,48 @@ const DEFAULT_LIFETIME: Duration = Duration::from_secs(300);
 const MAX_LIFETIME: Duration = Duration::from_secs(365 * 86_400);
 /// Longer `error` codes are not recorded. Those of RFC 6749 have at most 25 characters.
 const MAX_CODE_BYTES: usize = 64;
+/// Where servers explain an error: as in RFC 6749, as Okta does, and as gateways do.
+const DESCRIPTIONS: [&str; 4] = ["/error_description", "/errorSummary", "/error/message", "/message"];
 
 /// The setting `oauth2`, ready for use.
 #[derive(Debug)]
 pub struct Client {
     settings: OAuth2,
     tls: Option<TlsClient>,
+    /// Whether to form-encode Basic credentials first. RFC 6749 (section 2.3.1) requires it, but many servers do not decode them.
+    encodes: AtomicBool,
 }
 
 impl Client {
     pub fn new(settings: &OAuth2, tls: Option<TlsClient>) -> Self {
-        Self { settings: settings.clone(), tls }
+        Self { settings: settings.clone(), tls, encodes: AtomicBool::new(true) }
+    }
+
+    /// If the server rejects Basic credentials, tries their other form once, and remembers it if it works.
+    pub async fn request_token(
+        &self,
+        network: &Network,
+        config: &WorkerConfig,
+        deadline: Instant,
+    ) -> Result<Token, TokenError> {
+        let encodes = self.encodes.load(Ordering::Relaxed);
+        let has_other_form = self.settings.client_auth == ClientAuth::Basic
+            && self.authorization(true) != self.authorization(false);
+        let first = match self.exchange(encodes, network, config, deadline).await {
+            Err(error) if has_other_form && error.may_be_about_credentials() => error,
+            result => return result,
+        };
+        let second = self.exchange(!encodes, network, config, deadline).await;
+        if second.is_ok() {
+            self.encodes.store(!encodes, Ordering::Relaxed);
+        }
+        second.map_err(|second| combine(first, second))
     }
 
     /// Uses the same destination policy, proxy and deadline as the delivery.
-    pub async fn request_token(
+    async fn exchange(
         &self,
+        encodes: bool,
         network: &Network,
         config: &WorkerConfig,
         deadline: Instant,
@@ -45,15 +74,21 @@ impl Client {
         let resolving = config.policy.resolve(&url, &network.resolver);
         let addresses = timeout_at(deadline, resolving).await.map_err(|_| TokenError::Timeout)??;
         let outgoing = Outgoing {
-            request: self.request(request_target(&url)),
+            request: self.request(request_target(&url), encodes),
             url,
             tls: self.tls.clone(),
             erasure_check: None,
+            needed_body: Some(MAX_RESPONSE_BYTES + 1),
         };
-        self.read(&config.sender.send(outgoing, addresses, deadline, &network.cut).await?)
+        let response = config.sender.send(outgoing, addresses, deadline, &network.cut).await?;
+        match self.read(&response, network.clock.now()) {
+            // The deadline has cut the body off.
+            Err(TokenError::NoToken { .. }) if Instant::now() >= deadline => Err(TokenError::Timeout),
+            result => result,
+        }
     }
 
-    fn request(&self, target: String) -> Request {
+    fn request(&self, target: String, encodes: bool) -> Request {
         let OAuth2 { client_id, client_secret, scopes, params, client_auth, .. } = &self.settings;
         let mut form = Serializer::new(String::new());
         form.append_pair("grant_type", "client_credentials");
@@ -70,40 +105,80 @@ impl Client {
         request.add("Accept", "application/json");
         request.add("User-Agent", USER_AGENT);
         if *client_auth == ClientAuth::Basic {
-            request.add("Authorization", &self.authorization());
+            request.add("Authorization", &self.authorization(encodes));
         }
         request
     }
 
-    /// Id and secret are form-encoded first (RFC 6749, section 2.3.1).
-    fn authorization(&self) -> String {
-        let encoded = |text: &str| byte_serialize(text.as_bytes()).collect::<String>();
-        basic(&encoded(&self.settings.client_id), &encoded(self.settings.client_secret.expose()))
+    fn authorization(&self, encodes: bool) -> String {
+        let form = |text: &str| {
+            if encodes { byte_serialize(text.as_bytes()).collect::<String>() } else { text.to_owned() }
+        };
+        basic(&form(&self.settings.client_id), &form(self.settings.client_secret.expose()))
     }
 
-    fn read(&self, response: &Response) -> Result<Token, TokenError> {
-        let (status, json) =
-            (response.status, serde_json::from_slice::<Value>(&response.body).unwrap_or_default());
+    fn read(&self, response: &Response, now: OffsetDateTime) -> Result<Token, TokenError> {
+        let (status, secrets) = (response.status, self.secrets());
+        if let Some(location) = response.location.as_deref().map(|location| secrets.mask(location)) {
+            let (origin, target) = (redirect::origin(&location), redirect::target(&location).into());
+            return Err(TokenError::Redirected { status, origin, target });
+        }
+        let json = serde_json::from_slice::<Value>(&response.body).unwrap_or_default();
         let is_header_value = |token: &&str| !token.is_empty() && token.bytes().all(|b| b.is_ascii_graphic());
-        let token = json["access_token"].as_str().filter(is_header_value);
-        match (status, token, json["error"].as_str().and_then(|code| self.recordable(code))) {
-            (200..300, Some(token), _) => Ok(Token::new(token, lifetime(&json["expires_in"]))),
-            (200..300, None, None) => Err(TokenError::NoToken { status }),
-            (_, _, code) => Err(TokenError::Rejected { status, code }),
+        let error = json["error"].as_str();
+        let code = error.filter(|error| is_code(error));
+        let description = DESCRIPTIONS.iter().find_map(|path| json.pointer(path)?.as_str());
+        let description = description.or(error.filter(|_| code.is_none()));
+        match (status, json["access_token"].as_str().filter(is_header_value)) {
+            (200..300, Some(token)) => Ok(Token::new(token, lifetime(&json["expires_in"]))),
+            (200..300, None) if response.body.len() > MAX_RESPONSE_BYTES => Err(TokenError::TooLong),
+            (200..300, None) if json["error"].is_null() => Err(TokenError::NoToken { status }),
+            _ => Err(TokenError::Rejected {
+                status,
+                code: code.map(|code| secrets.mask(code)),
+                description: description.map(|text| secrets.mask(text).into()),
+                retry_after: response
+                    .retry_after
+                    .as_deref()
+                    .and_then(|value| backoff::retry_after(value, now)),
+            }),
         }
     }
 
-    /// Some servers put a sentence into `error`, which can quote the request.
-    fn recordable(&self, code: &str) -> Option<String> {
-        let is_code = (1..=MAX_CODE_BYTES).contains(&code.len())
-            && code.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"_-.".contains(&byte));
+    /// What a response must not reveal if it quotes the request.
+    fn secrets(&self) -> Secrets {
         let mut secrets = Secrets::default();
         secrets.add(self.settings.client_secret.expose());
         self.settings.params.values().for_each(|value| secrets.add(value.expose()));
         secrets.add_query(&self.settings.token_url);
-        secrets.add_header(&self.authorization());
-        is_code.then(|| secrets.mask(code))
+        secrets.add_header(&self.authorization(true));
+        secrets.add_header(&self.authorization(false));
+        secrets
     }
+}
+
+/// Some servers put a sentence into `error`.
+fn is_code(error: &str) -> bool {
+    (1..=MAX_CODE_BYTES).contains(&error.len())
+        && error.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"_-.".contains(&byte))
+}
+
+/// The error after both forms of the credentials have failed. Either response can have the real cause.
+fn combine(mut first: TokenError, second: TokenError) -> TokenError {
+    if !second.may_be_about_credentials() {
+        return second;
+    }
+    if let (TokenError::Rejected { description, .. }, Some(other)) = (&mut first, second.detail()) {
+        let text = match description.as_ref().map(|text| text.expose()) {
+            // Both must fit into a stored error.
+            Some(text) if text != other => {
+                format!("{text:.200}; with the other encoding of the secret: {other}")
+            }
+            _ => other.to_owned(),
+        };
+        *description = Some(text.into());
+    }
+    first
 }
 
 /// `expires_in` is in seconds. Some servers send it as a string.
@@ -146,8 +221,8 @@ mod tests {
             (200, "[]", no_token),
             (200, "<html>", no_token),
         ] {
-            let response = Response { status, retry_after: None, body: body.into(), took: Duration::ZERO };
-            let error = client.read(&response).expect_err(body);
+            let response = Response { status, body: body.into(), ..Response::default() };
+            let error = client.read(&response, OffsetDateTime::UNIX_EPOCH).expect_err(body);
             assert_eq!(error.to_string(), format!("the server responded with status {expected}"));
         }
     }

@@ -6,6 +6,9 @@ use hooks_http1::destination::ResolveError;
 use hooks_verify::mask::Secrets;
 use std::time::Duration;
 
+/// The longest response to a token request. A token with hundreds of groups has tens of kilobytes.
+pub(super) const MAX_RESPONSE_BYTES: usize = 256 << 10;
+
 /// An access token.
 #[derive(Debug)]
 pub struct Token {
@@ -22,7 +25,7 @@ impl Token {
     }
 }
 
-/// Why a token request failed. Contains nothing of the response but its status and `error` code.
+/// Why a token request failed. The message has only the response's status, its `error` code and a redirect's origin.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum TokenError {
     #[error("{0}")]
@@ -32,7 +35,37 @@ pub enum TokenError {
     #[error("no response within push.attempt_timeout")]
     Timeout,
     #[error("the server responded with status {status}{}", code.as_ref().map(|code| format!(" ({code})")).unwrap_or_default())]
-    Rejected { status: u16, code: Option<String> },
+    Rejected {
+        status: u16,
+        code: Option<String>,
+        description: Option<SecretText>,
+        retry_after: Option<Duration>,
+    },
+    #[error("the server redirects to {origin} (status {status}); set token_url to the final URL")]
+    Redirected { status: u16, origin: String, target: SecretText },
     #[error("the server responded with status {status}, but without a valid access_token")]
     NoToken { status: u16 },
+    #[error("the response is longer than the limit of {} KiB", MAX_RESPONSE_BYTES >> 10)]
+    TooLong,
+}
+
+impl TokenError {
+    /// What only administrators may see.
+    pub fn detail(&self) -> Option<&str> {
+        match self {
+            Self::Rejected { description, .. } => description.as_ref().map(SecretText::expose),
+            Self::Redirected { target, .. } => Some(target.expose()),
+            _ => None,
+        }
+    }
+
+    /// Whether the server may have misread the id or the secret. Few servers use the status and the code of RFC 6749.
+    pub(super) fn may_be_about_credentials(&self) -> bool {
+        let Self::Rejected { status, code, .. } = self else { return false };
+        match code.as_deref() {
+            Some("invalid_client") => true,
+            Some("invalid_scope" | "invalid_target" | "unsupported_grant_type") => false,
+            _ => matches!(status, 200 | 400 | 401 | 403),
+        }
+    }
 }

@@ -11,6 +11,8 @@ const RENEW_AFTER: f64 = 0.8;
 /// How long a failure is cached, and the shortest time between two discards. A backlog with wrong credentials would
 /// otherwise send one token request for each delivery.
 const PAUSE: Duration = Duration::from_secs(5);
+/// The pause between discards doubles up to this, because servers have quotas for tokens. Also limits their `Retry-After`.
+const MAX_PAUSE: Duration = Duration::from_secs(900);
 
 type TokenResult = Result<Arc<Token>, TokenError>;
 
@@ -26,6 +28,8 @@ struct State {
     /// The last result, and until when it is used.
     cached: Option<(TokenResult, Instant)>,
     discarded_at: Option<Instant>,
+    /// How long after `discarded_at` a rejected token is kept. Zero if the receiver has accepted one since.
+    pause: Duration,
 }
 
 impl TokenCache {
@@ -56,6 +60,9 @@ impl TokenCache {
     fn store(&self, result: TokenResult, began: Instant, now: Instant) {
         let until = match &result {
             Ok(token) => began + token.lifetime.mul_f64(RENEW_AFTER),
+            Err(TokenError::Rejected { retry_after: Some(wait), .. }) => {
+                now + (*wait).clamp(PAUSE, MAX_PAUSE)
+            }
             Err(_) => now + PAUSE,
         };
         self.state.lock().cached = Some((result, until));
@@ -65,9 +72,14 @@ impl TokenCache {
     pub fn discard(&self, token: &Arc<Token>, now: Instant) {
         let mut state = self.state.lock();
         let is_current = matches!(&state.cached, Some((Ok(current), _)) if Arc::ptr_eq(current, token));
-        if is_current && state.discarded_at.is_none_or(|last| now >= last + PAUSE) {
-            *state = State { cached: None, discarded_at: Some(now) };
+        if is_current && state.discarded_at.is_none_or(|last| now >= last + state.pause.max(PAUSE)) {
+            let pause = (state.pause * 2).clamp(PAUSE, MAX_PAUSE);
+            *state = State { cached: None, discarded_at: Some(now), pause };
         }
+    }
+
+    pub fn reset_pause(&self) {
+        self.state.lock().pause = Duration::ZERO;
     }
 }
 
@@ -90,6 +102,33 @@ mod tests {
         assert!(cache.cached(start + 79 * SECOND).is_some() && cache.cached(start + 81 * SECOND).is_none());
         cache.store(Err(TokenError::Timeout), start, start + 10 * SECOND);
         assert!(cache.cached(start + 14 * SECOND).is_some() && cache.cached(start + 15 * SECOND).is_none());
+    }
+
+    #[test]
+    fn pause_grows_until_the_receiver_accepts_a_token() {
+        let (cache, start) = (TokenCache::default(), Instant::now());
+        let is_discarded = |second: &u32| {
+            let now = start + *second * SECOND;
+            cache.discard(&stored_token(&cache, now), now);
+            cache.cached(now).is_none()
+        };
+        let discards: Vec<u32> = (0..3600).filter(is_discarded).collect();
+        assert_eq!(discards, [0, 5, 15, 35, 75, 155, 315, 635, 1275, 2175, 3075]);
+        cache.reset_pause();
+        assert_eq!((3600..3620).filter(is_discarded).collect::<Vec<_>>(), [3600, 3605, 3615]);
+    }
+
+    #[test]
+    fn failure_lasts_as_long_as_the_server_asks_within_a_limit() {
+        let (cache, start) = (TokenCache::default(), Instant::now());
+        for (wait, expected) in [(60 * SECOND, 60 * SECOND), (Duration::MAX, MAX_PAUSE)] {
+            let error =
+                TokenError::Rejected { status: 429, code: None, description: None, retry_after: Some(wait) };
+            cache.store(Err(error), start, start);
+            assert!(
+                cache.cached(start + expected - SECOND).is_some() && cache.cached(start + expected).is_none()
+            );
+        }
     }
 
     #[test]

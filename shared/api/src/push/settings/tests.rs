@@ -53,6 +53,7 @@ fn all_invalid_settings_are_reported() {
         max_in_flight: 0,
         rate: Some(-1.0),
         record_response: 5000,
+        success_statuses: vec![302, 600],
         signing: "morse".into(),
         r#where: Some(json!({"body": {"$gt": true}})),
         retry: Some(json!({"schedule": ["5 minutes"]})),
@@ -66,6 +67,7 @@ fn all_invalid_settings_are_reported() {
         "retry.schedule[0]",
         "secret",
         "signing",
+        "success_statuses",
         "where.body.$gt",
     ];
     assert_eq!(fields(&bad.errors()), expected);

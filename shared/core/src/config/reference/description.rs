@@ -142,6 +142,9 @@ fn setting(name: &str, property: &Value) -> Key {
         let values = serde_json::from_value(json!(OnFailure::schema())["enum"].take()).expect("names");
         return Key { values, about, ..Key::default() };
     }
+    if property["type"] == "array" {
+        return Key { many: Some(Many::List), about, ..setting(name, &property["items"]) };
+    }
     // An optional setting has a list of types, which ends with `null`.
     let kind = match property["type"].as_str().or(property["type"][0].as_str()) {
         Some("boolean") => "literal_boolean",

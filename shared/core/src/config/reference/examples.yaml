@@ -56,6 +56,7 @@ valid:
           basic_auth: {username: relay, password: "${PASSWORD}"}
           tls: {ca_file: ca.pem, cert_file: client.pem, key_file: client.key}
           preserve_path: true
+          success_statuses: [302, 409]
           transform_file: billing.js
         e:
           source: demo
