@@ -114,6 +114,9 @@ pub fn line(context: &RequestContext, detail: &DeliveryDetail, is_first: bool) -
             }
             @else { strong { "Pending for " (name) "." } }
             @if let Some(reason) = &detail.queue.unsent_reason { " No request was sent: " (full_stop(reason)) }
+            @else if let (Some(300..400), Some(error)) = (delivery.last_status, &delivery.last_error) {
+                " Last attempt: " (full_stop(error))
+            }
             @else if let Some(description) = description { " It " (description) "." }
             " " (detail.status_message)
             @if let Some(id) = &detail.queue.blocked_by {
