@@ -4,7 +4,7 @@ use hooks_core::Config;
 use hooks_core::config::{SYSTEM_SOURCE, Source};
 use hooks_core::service::StartError;
 use hooks_core::sources::{Entry, Snapshot};
-use hooks_verify::{SettingsError, max_age};
+use hooks_verify::{SettingsError, stale_after};
 use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -21,7 +21,7 @@ pub fn check(config: &Config) -> Result<(), StartError> {
 }
 
 fn skew(source: &Source, config: &Config) -> Result<Option<Duration>, SettingsError> {
-    max_age(&source.verification(config))
+    stale_after(&source.verification(config))
 }
 
 /// What the configuration says about a source.

@@ -44,7 +44,7 @@ pub use summary::{EventSummary, SummaryFields};
 pub use verdict::{
     ChallengeResponse, Dedupe, DuplicatePolicy, Reason, Rejection, Summary, Verdict, Verified,
 };
-pub use verifier::{Compiled, Verifier, max_age, public_address};
+pub use verifier::{Compiled, Verifier, default_methods, public_address, stale_after};
 
 #[cfg(test)]
 mod tests;

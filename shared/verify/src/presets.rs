@@ -12,6 +12,8 @@ struct Entry {
     title: String,
     alias: Option<String>,
     duplicates_reference: Option<String>,
+    #[serde(default)]
+    more_methods: Vec<String>,
     verify: Option<Value>,
     setup: Option<Setup>,
     summary: Option<SummaryFields>,
@@ -35,6 +37,9 @@ pub struct Preset {
     pub is_synonym: bool,
     /// The provider's documentation for the value of `duplicates`.
     pub duplicates_reference: Option<&'static str>,
+    /// The methods besides POST and PUT with which the provider sends events. One without a body is listed only if the
+    /// URL is signed, because its signature would otherwise fit every query.
+    pub more_methods: &'static [String],
     /// A table, or a list of alternatives.
     pub verifier: &'static Value,
     /// How to connect the provider. Only the most used providers have it.
@@ -62,6 +67,7 @@ pub fn preset(name: &str) -> Option<Preset> {
         alias_of: entry.alias.as_deref(),
         is_synonym,
         duplicates_reference: entry.duplicates_reference.as_deref(),
+        more_methods: &target.more_methods,
         verifier: target.verify.as_ref()?,
         setup: if is_synonym { target.setup.as_ref() } else { entry.setup.as_ref() },
         summary: entry.summary.as_ref().or(target.summary.as_ref()),

@@ -60,11 +60,23 @@ pub enum DuplicatePolicy {
     AnyBody,
     /// As [`Self::SameBody`]. The provider never retries on its own, so somebody requested a late duplicate.
     Redelivery,
+    /// The id does not count, because it is not signed. The body without its signed time identifies an event
+    /// (shared/docs/adr/0035-late-retries.md).
+    SignedBody,
 }
 
 impl DuplicatePolicy {
-    pub(super) const NAMES: [(&str, Self); 3] =
-        [("same_body", Self::SameBody), ("any_body", Self::AnyBody), ("redelivery", Self::Redelivery)];
+    pub(super) const NAMES: [(&str, Self); 4] = [
+        ("same_body", Self::SameBody),
+        ("any_body", Self::AnyBody),
+        ("redelivery", Self::Redelivery),
+        ("signed_body", Self::SignedBody),
+    ];
+
+    /// Whether requests with equal [`Dedupe::Ids`] can still be different events.
+    pub(super) fn compares_content(self) -> bool {
+        matches!(self, Self::SameBody | Self::Redelivery)
+    }
 
     /// The value for `duplicates` in the configuration.
     pub fn as_str(self) -> &'static str {
@@ -95,7 +107,7 @@ impl Dedupe {
             Self::Body => ("body", vec![body_sha256]),
             Self::Key(key) => ("key", vec![key, body_sha256]),
         };
-        if matches!(self, Self::Ids(_)) && duplicate_policy != DuplicatePolicy::AnyBody {
+        if matches!(self, Self::Ids(_)) && duplicate_policy.compares_content() {
             parts.push(body_sha256);
         }
         let mut hash = Sha256::new();

@@ -7,11 +7,14 @@ use crate::config::responses::{self, Ack};
 use crate::config::settings::Settings;
 use crate::handshake::OpenTexts;
 use crate::keys::store::KeyRequest;
+use crate::presets::preset;
 use crate::request::{Request, View};
 use crate::schemes::renewable::{NotRenewable, Renewable};
 use crate::schemes::{self, Scheme};
 use crate::setup::mistaken_secrets;
 use crate::verdict::{Reason, Rejection, Summary, Verdict, Verified};
+use serde_json::Value;
+use std::collections::BTreeSet;
 use std::time::Duration;
 use time::OffsetDateTime;
 
@@ -288,12 +291,19 @@ fn any(parts: &[Tree<Scheme>], view: &View<'_>, now: OffsetDateTime) -> Verdict 
     Verdict::Rejected(rejected.unwrap_or_else(|| Rejection::new(Reason::ConfigError, "nothing is checked")))
 }
 
-/// How old a source's events may be when they arrive. `None` means no limit. Uses the same rule as verification, so
-/// that filters by age agree with ingest. Needs no secrets.
+/// The HTTP methods that carry the events of a source that lists none itself.
+pub fn default_methods(verifier: &Value) -> Vec<String> {
+    let presets = plan::tables(verifier).into_iter().filter_map(|table| preset(table.preset?));
+    let more: BTreeSet<&String> = presets.flat_map(|preset| preset.more_methods).collect();
+    ["POST", "PUT"].map(str::to_owned).into_iter().chain(more.into_iter().cloned()).collect()
+}
+
+/// From what age a handler would reject a source's events. `None` means no limit. It is the age that verification
+/// accepts, unless the scheme has a shorter `stale_after`. Needs no secrets.
 ///
 /// # Errors
 /// When the verifier cannot be resolved to tables, or a `timestamp` in it cannot be read.
-pub fn max_age(settings: &Settings) -> Result<Option<Duration>, SettingsError> {
+pub fn stale_after(settings: &Settings) -> Result<Option<Duration>, SettingsError> {
     let plan = plan::resolve(&settings.verifier)?;
     let report = Report::default();
     let limit = age_limit(&plan, settings, &report).flatten();
@@ -303,14 +313,14 @@ pub fn max_age(settings: &Settings) -> Result<Option<Duration>, SettingsError> {
     }
 }
 
-/// The maximum age that a plan accepts. The outer `None` means that it reads no time, the inner one that it has no
+/// The [`stale_after`] of a plan. The outer `None` means that it reads no time, the inner one that it has no
 /// limit.
 fn age_limit(plan: &Tree<Table>, settings: &Settings, report: &Report) -> Option<Option<time::Duration>> {
     let part_limit = |part: &Tree<Table>| age_limit(part, settings, report);
     match plan {
         Tree::FirstOf(tables) => {
             let timed = tables.iter().filter(|table| schemes::reads_time(&table.map));
-            let limit = |table: &Table| schemes::time_rule(&table.fields(report), settings).limits.max_age;
+            let limit = |table: &Table| schemes::time_rule(&table.fields(report), settings).stale_after;
             timed.map(limit).reduce(looser)
         }
         Tree::Any(parts) => parts.iter().filter_map(part_limit).reduce(looser),

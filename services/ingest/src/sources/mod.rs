@@ -10,7 +10,7 @@ use crate::event::Redelivery;
 use hooks_core::config::{DEFAULT_BODY_LIMIT, DedupeWindow, Recover, Source};
 use hooks_core::service::StartError;
 use hooks_core::{Config, ExposeSecret as _, Secret};
-use hooks_verify::{Ack, Compiled, KeyStore, Settings, SettingsError, Verifier, max_age};
+use hooks_verify::{Ack, Compiled, KeyStore, Settings, SettingsError, Verifier, stale_after};
 use serde_json::Value;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
@@ -37,8 +37,8 @@ pub struct ReadySource {
     pub envelope: bool,
     pub recover: Option<Recover>,
     pub dedupe_window: DedupeWindow,
-    /// How old a signed time may be. Streams skip older events.
-    pub max_age: Option<Duration>,
+    /// Streams skip events whose signed time is older.
+    pub stale_after: Option<Duration>,
     /// Limits how many of its large bodies are verified at once, so that an attack on it leaves room for other sources.
     pub processors: Arc<Semaphore>,
     /// What the source was compiled from.
@@ -72,7 +72,7 @@ impl ReadySource {
         let ready = Self {
             name: Arc::from(source.name.as_str()),
             verifier,
-            max_age: max_age(&settings).map_err(|error| vec![error])?,
+            stale_after: stale_after(&settings).map_err(|error| vec![error])?,
             settings,
             record_rejected: source.record_rejected,
             is_published: source.is_published(),

@@ -25,6 +25,6 @@ pub fn until(
     let until = checked.at + limit.min(window / 2);
     // A stale copy would make the fresh retry a duplicate, and streams would skip it.
     let stale_at =
-        verified.timestamp.zip(source.max_age).and_then(|(at, age)| at.checked_add(age.try_into().ok()?));
+        verified.timestamp.zip(source.stale_after).and_then(|(at, age)| at.checked_add(age.try_into().ok()?));
     Some(stale_at.map_or(until, |stale_at| stale_at.min(until)))
 }

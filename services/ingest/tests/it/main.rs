@@ -30,4 +30,5 @@ mod signals;
 mod stage;
 mod startup;
 mod statements;
+mod traffic;
 mod vectors;

@@ -180,6 +180,15 @@ async fn events_of_sources_without_an_age_limit_are_never_stale() {
     assert_eq!(backfilled(&relay).await, [1, 2]);
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn late_linear_event_is_skipped_although_ingest_accepts_it() {
+    let verifier = "verifier: linear";
+    let relay = Setup { verifier, dependencies: at_noon(), ..Setup::default() }.start().await;
+    relay.writer.append_quietly(&signed(STALE)).await;
+    relay.writer.append_quietly(&signed(FRESH)).await;
+    assert_eq!(backfilled(&relay).await, [2]);
+}
+
 /// The newest change and the row count of every table that a skip must not change.
 async fn rows_everywhere(relay: &TestApp) -> Vec<(String, i64)> {
     let tables = relay

@@ -199,7 +199,6 @@ impl Read<'_> {
         let source = Source {
             name: self.name.to_owned(),
             managed: None,
-            verifier,
             secrets,
             secret_names,
             skew_window: written_skew.filter(|skew| !skew.is_zero()),
@@ -211,7 +210,8 @@ impl Read<'_> {
             retention: table.parsed("retention", Retention::parse).unwrap_or(self.defaults.retention),
             body_size_limit: table.size("body_size_limit"),
             default_body_limit: self.defaults.body_size_limit,
-            methods: methods(&table),
+            methods: methods(&table, &verifier),
+            verifier,
             public_url: table.parsed("public_url", super::values::absolute_url),
             verify_token,
             allowed_origins: table.texts("allowed_origins").unwrap_or_default(),
@@ -327,8 +327,8 @@ fn secret_names(table: &Table<'_>) -> Vec<String> {
     texts.into_iter().filter_map(variable).collect()
 }
 
-fn methods(table: &Table<'_>) -> Vec<String> {
-    let Some(methods) = table.texts("methods") else { return vec!["POST".to_owned(), "PUT".to_owned()] };
+fn methods(table: &Table<'_>, verifier: &Value) -> Vec<String> {
+    let Some(methods) = table.texts("methods") else { return hooks_verify::default_methods(verifier) };
     if methods.is_empty() {
         table.reject("methods", "is empty: list at least one HTTP method");
     }

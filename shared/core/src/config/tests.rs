@@ -111,7 +111,8 @@ fn ingest_and_subscribe_use_the_same_maximum_age() {
         ("skew_window: 10m\n", "", scheme(", max_age: 60"), Some(60)),
         ("skew_window: 10m\n", ", skew_window: 2m", scheme(", max_age: 60"), Some(120)),
         ("skew_window: 10m\n", ", skew_window: 0s", scheme(""), Some(600)),
-        ("skew_window: 10m\n", "", "linear".to_owned(), Some(300)),
+        ("skew_window: 10m\n", "", "slack".to_owned(), Some(300)),
+        ("", ", skew_window: 1h", "linear".to_owned(), Some(3600)),
         ("skew_window: 10m\n", "", "{preset: linear, timestamp: {max_age: 60}}".to_owned(), Some(60)),
         ("skew_window: 10m\n", "", scheme(", max_age: null"), None),
         ("skew_window: 10m\n", ", skew_window: 0s", scheme(", max_age: null"), None),
@@ -126,7 +127,7 @@ fn ingest_and_subscribe_use_the_same_maximum_age() {
         assert_eq!(compiled.verifier.summary()[0].max_age, seconds, "enforced: {text}");
         let config = read(&text, Service::Subscribe).expect("good");
         let filtered_by =
-            hooks_verify::max_age(&config.sources["a"].verification(&config)).expect("a verifier");
+            hooks_verify::stale_after(&config.sources["a"].verification(&config)).expect("a verifier");
         assert_eq!(filtered_by.map(|age| age.as_secs() as i64), seconds, "filtered by: {text}");
     }
 }

@@ -56,6 +56,17 @@ impl<'t> Json<'t> {
         }
     }
 
+    /// The name of the first member that holds an object or a list.
+    pub(crate) fn first_nested(self, except: &[String]) -> Option<Cow<'t, str>> {
+        let mut found = None;
+        self.for_each(|name, value| {
+            if found.is_none() && value.0.starts_with(['{', '[']) {
+                found = name.and_then(Self::text).filter(|name| !except.iter().any(|other| other == name));
+            }
+        });
+        found
+    }
+
     /// The text, if this is a string.
     pub(crate) fn text(self) -> Option<Cow<'t, str>> {
         let characters = self.characters()?;

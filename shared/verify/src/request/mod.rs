@@ -110,6 +110,11 @@ impl<'a> View<'a> {
         })
     }
 
+    /// Whether the event's data is in the query instead of a body.
+    pub(crate) fn is_query_only(&self) -> bool {
+        self.request.method == "GET" && self.request.body.is_empty()
+    }
+
     fn may_be_form(&self) -> bool {
         const FORM: &[u8] = b"application/x-www-form-urlencoded";
         match self.header_lines("content-type").next() {

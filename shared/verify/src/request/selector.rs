@@ -11,7 +11,7 @@ use std::fmt;
 /// Highest number in a family of numbered headers (`X-DocuSign-Signature-1` to `-100`).
 const MAX_FAMILY_NUMBER: u32 = 100;
 /// How many values [`Selector::peek_each`] reads. Providers put at most a few thousand events into a request.
-const MAX_LIST_VALUES: usize = 100_000;
+pub(crate) const MAX_LIST_VALUES: usize = 100_000;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Selector {
@@ -88,6 +88,10 @@ impl Selector {
                 let is_json = matches!(start, Some(b'{' | b'['));
                 let found = if is_json { self.get(view).ok()? } else { in_form() };
                 found.filter(|value| !value.is_empty())
+            }
+            // A form that is sent with GET has its fields in the query.
+            Self::Form(name) if view.is_query_only() => {
+                view.query_value(name).ok()?.filter(|value| !value.is_empty())
             }
             other => other.get(view).ok().flatten(),
         }
@@ -228,6 +232,9 @@ enum Step {
 }
 
 impl Pointer {
+    /// The whole body.
+    pub(crate) const ROOT: Self = Self { text: String::new(), steps: Vec::new() };
+
     pub(crate) fn parse(text: &str) -> Result<Self, SettingsError> {
         let Some(path) = text.strip_prefix('/') else {
             return Err(format!("`{text}` is not a JSON pointer: it must begin with /").into());

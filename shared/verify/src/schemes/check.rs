@@ -84,6 +84,10 @@ pub(crate) trait Check: fmt::Debug + Send + Sync {
     fn signed_token(&self, _view: &View<'_>, _time: SignedTime) -> Option<[u8; 32]> {
         None
     }
+    /// The type of a genuine event, where no selector can reach it.
+    fn event_type(&self, _view: &View<'_>) -> Option<String> {
+        None
+    }
     /// The value of `WWW-Authenticate`, if the check is one of HTTP's own.
     fn www_authenticate(&self) -> Option<&'static str> {
         None
@@ -176,6 +180,8 @@ pub(crate) struct TimeRule {
     pub(crate) limits: Limits,
     /// The age that the provider's SDK allows, if it is known.
     pub(crate) sdk_max_age: Option<Duration>,
+    /// See [`crate::stale_after`].
+    pub(crate) stale_after: Option<Duration>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -2,6 +2,7 @@
 
 mod basic;
 pub(crate) mod check;
+mod event_type;
 mod jws;
 pub(crate) mod renewable;
 mod signature;
@@ -20,14 +21,16 @@ use crate::request::address::Address;
 use crate::request::selector::{self, Selector};
 use crate::request::{View, media_type};
 use crate::verdict::{
-    Dedupe, DuplicatePolicy, Reason, Rejection, Summary, Verdict, Verified, id_text, types_text,
+    Dedupe, DuplicatePolicy, Reason, Rejection, Summary, Verdict, Verified, id_text, type_text,
 };
 use check::{Check, Context, SignedTime, SignsUrl, TimeFrom, TimeRule};
+use event_type::TypeFrom;
 use renewable::{NotRenewable, Renewable};
 use timestamp::{Limits, MAX_VALIDITY, Unit};
 
 use crate::{Secret, SignError};
 use serde_json::{Map, Value};
+use sha2::{Digest as _, Sha256};
 use time::{Duration, OffsetDateTime};
 
 /// More than any rotation needs.
@@ -53,9 +56,11 @@ pub(crate) struct Scheme {
     id_with_event_type: bool,
     duplicate_policy: DuplicatePolicy,
     has_one_time_token: bool,
+    /// Where the body has its signed time. Set only for [`DuplicatePolicy::SignedBody`].
+    time_in_body: Option<Selector>,
     unique_bodies: bool,
     is_interactive: bool,
-    event_type: Vec<Selector>,
+    event_type: Vec<TypeFrom>,
     has_secret: bool,
     handshake_until: Option<OffsetDateTime>,
 }
@@ -92,6 +97,9 @@ impl Scheme {
         let duplicate_policy = fields.named("duplicates", &DuplicatePolicy::NAMES);
         let scheme = check.map(|check| Self {
             has_one_time_token: has_one_time_token(check.as_ref(), duplicate_policy),
+            time_in_body: duplicate_policy
+                .filter(|policy| *policy == DuplicatePolicy::SignedBody)
+                .and_then(|_| time_in_body(&fields, &time, signs_body)),
             only_if: only_if(&fields),
             renewal: check.coverage().time.then(|| {
                 let SignsUrl(signs_url) = check.renewable()?;
@@ -110,7 +118,7 @@ impl Scheme {
             duplicate_policy: duplicate_policy.unwrap_or_default(),
             unique_bodies: fields.flag("unique_bodies", false),
             is_interactive: fields.flag("interactive", false),
-            event_type: fields.parsed("event_type", Selector::parse),
+            event_type: fields.parsed("event_type", TypeFrom::parse),
             has_secret: !secrets.is_empty(),
             handshake_until: settings.handshake_until,
         });
@@ -171,9 +179,18 @@ impl Scheme {
         }
     }
 
-    /// Identifies an event by its one-time token, if it has one. That signature fits every body, so it must not be used
-    /// twice.
+    /// Identifies an event by what is signed, if its signature must not be used twice: a one-time token fits every body,
+    /// and a signed body fits every id.
     fn use_once(&self, view: &View<'_>, verified: Verified) -> Verified {
+        if let Some(time) = &self.time_in_body {
+            // The window starts at the stored event. A retry may be signed anew while that event's signature is valid.
+            let validity = self.limits.validity().map_or(MAX_VALIDITY, |one| MAX_VALIDITY.min(one + one));
+            return Verified {
+                dedupe: Some(Dedupe::Ids(vec![digest_without(time, view)])),
+                min_dedupe_window: Some((validity + VALIDITY_MARGIN).unsigned_abs()),
+                ..verified
+            };
+        }
         if !self.has_one_time_token {
             return verified;
         }
@@ -227,7 +244,9 @@ impl Scheme {
         let mut signed = Signed::default();
         signed.add_default(&self.id, message.id);
         // Only where the provider itself sends the type. Later selectors are for variants, such as GitLab's.
-        if let (Some(event_type), [usual, ..]) = (message.event_type, self.event_type.as_slice()) {
+        if let (Some(event_type), [TypeFrom::Value(usual), ..]) =
+            (message.event_type, self.event_type.as_slice())
+        {
             signed.add_default(std::slice::from_ref(usual), event_type);
         }
         for (selector, value) in &self.only_if {
@@ -238,20 +257,12 @@ impl Scheme {
     }
 
     pub(crate) fn has_type_in_body(&self) -> bool {
-        self.event_type.iter().any(Selector::in_body)
+        self.event_type.iter().any(TypeFrom::in_body)
     }
 
     pub(crate) fn event_type(&self, view: &View<'_>) -> Option<String> {
-        let (at, first) = self.event_type.iter().enumerate().find_map(|(at, selector)| {
-            let types = selector.peek_each(view);
-            types.iter().any(|text| !text.is_empty()).then_some((at, types))
-        })?;
-        // The items of a batch can have their types in different members.
-        let others =
-            self.event_type[at + 1..].iter().filter(|other| other.is_list() && self.event_type[at].is_list());
-        types_text(
-            &first.into_iter().chain(others.flat_map(|other| other.peek_each(view))).collect::<Vec<_>>(),
-        )
+        event_type::read(&self.event_type, view)
+            .or_else(|| type_text(self.check.event_type(view)?.as_bytes()))
     }
 
     pub(crate) fn read(&self, view: &View<'_>, timestamp: Option<OffsetDateTime>) -> Verified {
@@ -271,6 +282,9 @@ impl Scheme {
         let delivery_id = (!ids.is_empty()).then(|| ids.join("/"));
         let dedupe = if !ids.is_empty() {
             ids.extend(self.id_with_event_type.then(|| event_type.clone().unwrap_or_default()));
+            if view.is_query_only() && self.duplicate_policy.compares_content() {
+                ids.extend(view.request.target.split_once('?').map(|(_, query)| query.to_owned()));
+            }
             Some(Dedupe::Ids(ids))
         } else {
             let content =
@@ -293,7 +307,7 @@ impl Scheme {
     pub(crate) fn summary(&self) -> Summary {
         let coverage = self.check.coverage();
         let max_age = self.limits.max_age.filter(|_| coverage.time).map(Duration::whole_seconds);
-        let spellings = |selectors: &[Selector]| selectors.iter().map(Selector::spelling).collect();
+        let id = if self.id_join.is_empty() { &self.id } else { &self.id_join };
         Summary {
             what: coverage.what,
             body_protected: coverage.exposed.is_none(),
@@ -301,8 +315,13 @@ impl Scheme {
             time_protected: coverage.time,
             age_protected: max_age.is_some(),
             max_age,
-            id: spellings(if self.id_join.is_empty() { &self.id } else { &self.id_join }),
-            id_event_type: spellings(if self.id_with_event_type { &self.event_type } else { &[] }),
+            id: id.iter().map(Selector::spelling).collect(),
+            id_event_type: self
+                .event_type
+                .iter()
+                .filter(|_| self.id_with_event_type)
+                .map(TypeFrom::spelling)
+                .collect(),
             duplicate_policy: self.duplicate_policy,
             unique_bodies: self.unique_bodies,
             has_one_time_token: self.has_one_time_token,
@@ -320,8 +339,33 @@ fn has_one_time_token(check: &dyn Check, duplicates: Option<DuplicatePolicy>) ->
         && match duplicates {
             None => check.coverage().time,
             Some(DuplicatePolicy::AnyBody) => true,
-            Some(DuplicatePolicy::SameBody | DuplicatePolicy::Redelivery) => false,
+            Some(DuplicatePolicy::SameBody | DuplicatePolicy::Redelivery | DuplicatePolicy::SignedBody) => {
+                false
+            }
         }
+}
+
+fn time_in_body(fields: &Fields<'_>, time: &TimeRule, signs_body: bool) -> Option<Selector> {
+    if let TimeFrom::Selectors(selectors) = &time.from
+        && let [selector @ Selector::Json(_)] = selectors.as_slice()
+        && signs_body
+    {
+        return Some(selector.clone());
+    }
+    let message = "`signed_body` needs {body} in `signed`, and one `json:` selector in `timestamp.from`; otherwise use `same_body`";
+    fields.error("duplicates", message);
+    None
+}
+
+/// SHA-256 of the body without one value. A value with escapes stays in, because it is no slice of the body.
+fn digest_without(selector: &Selector, view: &View<'_>) -> String {
+    let body = view.request.body;
+    let around = selector.peek(view).and_then(|value| {
+        let start = value.as_ptr().addr().checked_sub(body.as_ptr().addr())?;
+        body.get(..start).zip(body.get(start + value.len()..))
+    });
+    let (before, after) = around.unwrap_or((body, &[]));
+    hex::encode(Sha256::new().chain_update(before).chain_update(after).finalize())
 }
 
 fn check(context: &Context<'_>) -> Option<Box<dyn Check>> {
@@ -383,7 +427,13 @@ pub(crate) fn reads_time(table: &Map<String, Value>) -> bool {
 pub(crate) fn time_rule(fields: &Fields<'_>, settings: &Settings) -> TimeRule {
     let Some(table) = fields.table("timestamp") else {
         let limits = Limits { max_age: None, max_future: None };
-        return TimeRule { from: TimeFrom::Nowhere, unit: Unit::Seconds, limits, sdk_max_age: None };
+        return TimeRule {
+            from: TimeFrom::Nowhere,
+            unit: Unit::Seconds,
+            limits,
+            sdk_max_age: None,
+            stale_after: None,
+        };
     };
     let unit = table.named("unit", &Unit::NAMES).unwrap_or(Unit::Seconds);
     let from = match table.texts("from").as_slice() {
@@ -396,6 +446,7 @@ pub(crate) fn time_rule(fields: &Fields<'_>, settings: &Settings) -> TimeRule {
     let own_age = written_age.unwrap_or(Some(default_age.unwrap_or(DEFAULT_MAX_AGE)));
     let own_future = seconds(&table, "max_future");
     let sdk_max_age = seconds(&table, "sdk_max_age").or(written_age).flatten();
+    let own_stale = seconds(&table, "stale_after").flatten();
     table.finish();
     let window = settings.skew_window.filter(|window| !window.is_zero());
     let window = window.and_then(|window| Duration::try_from(window).ok());
@@ -418,7 +469,8 @@ pub(crate) fn time_rule(fields: &Fields<'_>, settings: &Settings) -> TimeRule {
         }
         Some(_) => {}
     }
-    TimeRule { from, unit, limits, sdk_max_age }
+    let stale_after = window.or(own_stale.into_iter().chain(max_age).min());
+    TimeRule { from, unit, limits, sdk_max_age, stale_after }
 }
 
 /// Reads a number of seconds. The inner `None` (`null`) means no limit, the outer one a missing or invalid key.

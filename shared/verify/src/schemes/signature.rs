@@ -340,6 +340,10 @@ impl Check for SignatureCheck {
         let fill = Fill { view: &view, timestamp, id, address: &address };
         let signatures = self.algorithm.sign(|secret, sink| template.feed(&fill, secret, sink));
         let value = self.format.write(&time, &signatures.map_err(SignError::Malformed)?);
+        // A receiver may prefer another signature that the body already has, such as Mailgun's `parent-signature`.
+        let is_present = |other: &&Selector| other.in_body() && !other.all(&view).is_empty();
+        let others: Vec<&Selector> = self.signature[count..].iter().filter(is_present).collect();
+        others.into_iter().try_for_each(|other| changes.put(other, &value, message))?;
         changes.put_all(signature, &value, message)
     }
 

@@ -3,7 +3,7 @@
 
 use crate::Secret;
 use crate::request::recorded::OwnedRequest;
-use crate::{Dedupe, Settings, Verifier, max_age, preset, presets};
+use crate::{Dedupe, Settings, Verifier, preset, presets, stale_after};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -23,6 +23,8 @@ struct Expectation {
     duplicates: Option<String>,
     /// For each alternative, the maximum age and the maximum time in the future, in seconds.
     limits: Vec<Option<(Option<i64>, Option<i64>)>>,
+    /// From what age in seconds catch-up skips an event, if that is less than the maximum age.
+    stale_after: Option<i64>,
     body_size_limit: Option<u64>,
     /// From what age in seconds a signature is renewed, if the provider's SDK allows less time than the preset.
     renew_after: Option<f64>,
@@ -174,6 +176,12 @@ pub(super) fn complaints(name: &str, value: &Value) -> Vec<String> {
     if verifier.summary().iter().any(|alternative| alternative.is_interactive != expected.interactive) {
         complaints.push(format!("interactive is not {}", expected.interactive));
     }
+    if let Some(wanted) = expected.stale_after {
+        let age = stale_after(&Settings { verifier: value.clone(), ..Settings::default() });
+        if age.ok().flatten().map(|age| age.as_secs() as i64) != Some(wanted) {
+            complaints.push(format!("not stale after {wanted} s"));
+        }
+    }
     let limits = verifier.limits();
     let wanted: Vec<(Option<i64>, Option<i64>)> =
         expected.limits.iter().map(|limits| limits.unwrap_or_default()).collect();
@@ -191,15 +199,16 @@ fn every_preset_matches_the_providers_documentation() {
     }
 }
 
-/// Listeners skip stale events on their first drain. They must use the same limit as ingest.
+/// Listeners skip stale events on their first drain. They must use the same limit as ingest, unless another is expected.
 #[test]
 fn max_age_is_the_limit_that_each_preset_enforces() {
     for preset in presets() {
         let settings = preset_settings(preset.name);
         let enforced = Verifier::compile(&settings).unwrap().verifier.limits();
-        let reported = max_age(&settings).unwrap().map(|age| age.as_secs() as i64);
+        let reported = stale_after(&settings).unwrap().map(|age| age.as_secs() as i64);
+        let own = EXPECTED.presets[preset.alias_of.unwrap_or(preset.name)].stale_after;
         assert!(
-            enforced.iter().all(|(oldest, _)| *oldest == reported),
+            enforced.iter().all(|(oldest, _)| own.or(*oldest) == reported),
             "{}: {reported:?}, {enforced:?}",
             preset.name
         );
@@ -220,10 +229,10 @@ fn max_age_of_combined_verifiers_is_that_of_the_whole() {
         (json!({"combine": "any", "of": [stripe(json!(60)), stripe(json!(90))]}), Some(90)),
     ] {
         let settings = Settings { verifier: verifier.clone(), ..Settings::default() };
-        assert_eq!(max_age(&settings).unwrap().map(|age| age.as_secs()), seconds, "{verifier}");
+        assert_eq!(stale_after(&settings).unwrap().map(|age| age.as_secs()), seconds, "{verifier}");
     }
     let wrong = Settings { verifier: stripe(json!("soon")), ..Settings::default() };
-    assert_eq!(max_age(&wrong).unwrap_err().key, "verifier.timestamp.max_age");
+    assert_eq!(stale_after(&wrong).unwrap_err().key, "verifier.timestamp.max_age");
 }
 
 #[test]
@@ -236,4 +245,22 @@ fn every_preset_responds_with_the_documented_status() {
         assert_eq!(verifier.preset(), Some(preset.name));
     }
     assert!(preset("nobody").is_none());
+}
+
+#[test]
+fn every_provider_has_event_types() {
+    for preset in
+        presets().filter(|preset| preset.alias_of.is_none() && !preset.title.starts_with("Any sender"))
+    {
+        let has_type = |read: &Read| read.preset == preset.name && read.event_type.is_some();
+        assert!(EXPECTED.reads.iter().any(has_type), "{}", preset.name);
+    }
+}
+
+#[test]
+fn signed_body_needs_a_time_in_a_signed_body() {
+    for name in ["github", "stripe", "mailgun"] {
+        let errors = compile_verifier(&json!({"preset": name, "duplicates": "signed_body"})).unwrap_err();
+        assert!(errors.contains("`signed_body` needs"), "{name}: {errors}");
+    }
 }

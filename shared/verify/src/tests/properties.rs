@@ -235,7 +235,7 @@ proptest! {
             let _ = compiled.verifier.verify(&parts.request(), now);
             let _ = compiled.verifier.summary();
         }
-        let _ = crate::max_age(&settings);
+        let _ = crate::stale_after(&settings);
         let _ = Signer::new(&value, &"secret".into());
     }
 

@@ -172,3 +172,16 @@ fn signer_uses_the_secret_and_the_url_of_its_verifier() {
     let none = Settings { secrets: Vec::new(), ..settings_for("square") };
     assert_eq!(Signer::from_settings(&none).unwrap_err()[0].key, "secrets");
 }
+
+#[test]
+fn parent_signature_is_replaced_but_not_added() {
+    let signer = Signer::from_settings(&settings_for("mailgun")).unwrap();
+    let sign = |body: &[u8]| {
+        let message = Message { method: "POST", url: URL, body, id: "1", event_type: None, now: NOW };
+        serde_json::from_slice::<Value>(&signer.sign(&message).unwrap().body.unwrap()).unwrap()["signature"]
+            .take()
+    };
+    let proof = sign(br#"{"signature": {"parent-signature": "old"}}"#);
+    assert_eq!(proof["parent-signature"], proof["signature"]);
+    assert!(sign(b"{}")["parent-signature"].is_null());
+}

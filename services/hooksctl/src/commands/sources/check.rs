@@ -11,8 +11,8 @@ use anyhow::Result;
 use hooks_core::config::{self, Config, DedupeWindow, Retention, Service, Source};
 use hooks_core::sources::Entry;
 use hooks_verify::{
-    Ack, DuplicatePolicy, Reason, Settings, Setup, Summary, Verifier, credentials, max_age, preset,
-    public_address,
+    Ack, DuplicatePolicy, Reason, Settings, Setup, Summary, Verifier, credentials, preset, public_address,
+    stale_after,
 };
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -258,6 +258,9 @@ fn describe_duplicates(method: &Summary, source: &Source) -> String {
             method.id.join(", ")
         );
     }
+    if method.duplicate_policy == DuplicatePolicy::SignedBody {
+        return "the same body apart from its signed time, at least while its signature is valid".to_owned();
+    }
     let window = match source.dedupe_window {
         DedupeWindow::Off => {
             return "only the same Idempotency-Key and body within 1 day (dedupe_window: off)".to_owned();
@@ -272,13 +275,13 @@ fn describe_duplicates(method: &Summary, source: &Source) -> String {
             let event_type = if method.id_event_type.is_empty() { "" } else { ", event type" };
             let same = match method.duplicate_policy {
                 DuplicatePolicy::AnyBody => format!("the same id{event_type}"),
-                DuplicatePolicy::SameBody | DuplicatePolicy::Redelivery => {
+                DuplicatePolicy::SameBody | DuplicatePolicy::SignedBody | DuplicatePolicy::Redelivery => {
                     format!("the same id{event_type} and body")
                 }
             };
             let again = match method.duplicate_policy {
                 DuplicatePolicy::Redelivery => "; a late one is delivered again",
-                DuplicatePolicy::SameBody | DuplicatePolicy::AnyBody => "",
+                DuplicatePolicy::SameBody | DuplicatePolicy::SignedBody | DuplicatePolicy::AnyBody => "",
             };
             let read_from = [ids, &method.id_event_type].concat().join(", ");
             format!("{same} {window}, read from {read_from}{again}")
@@ -299,7 +302,7 @@ struct Facts {
 impl Facts {
     fn new(config: &Config, source: &Source, verifier: &Verifier) -> Result<Self> {
         let settings = source.verification(config);
-        let skew = max_age(&settings).map_err(|error| CommandError::usage(error.to_string()))?;
+        let skew = stale_after(&settings).map_err(|error| CommandError::usage(error.to_string()))?;
         let mut masked = credentials(&source.verifier);
         masked.sort();
         masked.dedup();

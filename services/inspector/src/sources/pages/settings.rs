@@ -62,7 +62,7 @@ const RARE: &[Setting] = &[
         "methods",
         Kind::List,
         "Methods",
-        "The HTTP methods that carry events. The default is POST, PUT.",
+        "The HTTP methods that carry events. The default is POST, PUT and others that the provider uses.",
     ),
     Setting(
         "public_url",

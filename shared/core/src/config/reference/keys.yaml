@@ -329,7 +329,7 @@ sections:
       methods:
         type: methods
         default: [POST, PUT]
-        about: The accepted HTTP methods, in capital letters. Others get 405.
+        about: The accepted HTTP methods, in capital letters. Others get 405. [Some presets](verifiers.md#methods) add to the default.
       retention:
         type: duration
         values: [forever]
@@ -783,13 +783,14 @@ sections:
       id_join: {type: locations, about: Several values that together form the id.}
       id_join_fallback: {type: locations, about: The values that form the id if `id` or `id_join` finds none.}
       id_with_event_type: {type: literal_boolean, default: false, about: Makes the event type part of the id.}
-      event_type: {type: locations, about: Where the event's type is.}
+      event_type: {type: locations, about: "Where the [event's type](verifiers.md#event-types) is."}
       duplicates:
-        values: [same_body, any_body, redelivery]
+        values: [same_body, any_body, redelivery, signed_body]
         default: same_body
         about: >-
           When a request with a known id is a duplicate: if its body matches, too, or always. `redelivery` is like
-          `same_body`, but delivers a late duplicate again. The default differs for
+          `same_body`, but delivers a late duplicate again. `signed_body`
+          [ignores the id](../concepts/duplicates.md#signed-bodies). The default differs for
           [one-time tokens](../concepts/duplicates.md#one-time-tokens).
       unique_bodies:
         type: literal_boolean
@@ -821,7 +822,7 @@ sections:
 
   - id: timestamp
     title: Signed timestamp
-    about: Under `verifier.timestamp`. A `skew_window` on the source replaces `max_age`.
+    about: Under `verifier.timestamp`. A `skew_window` on the source replaces `max_age` and `stale_after`.
     read_by: [ingest]
     in_place: true
     keys:
@@ -833,6 +834,11 @@ sections:
         read_by: [ingest, subscribe]
         about: Rejects older requests. `null` means no limit.
       max_future: {type: seconds, otherwise: "`max_age`", about: Rejects requests that are further ahead. `null` means no limit.}
+      stale_after:
+        type: seconds
+        otherwise: "`max_age`"
+        read_by: [ingest, subscribe]
+        about: Catch-up skips events that are older than this or than `max_age`.
       sdk_max_age:
         type: seconds
         otherwise: "`max_age`, if you set it"

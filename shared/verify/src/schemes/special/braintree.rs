@@ -72,6 +72,15 @@ impl Check for Braintree {
         Some("hmac")
     }
 
+    /// The `kind` of the notification. Its subject can have elements of that name too.
+    fn event_type(&self, view: &View<'_>) -> Option<String> {
+        let mut payload = view.form_value(PAYLOAD).ok()??.into_owned();
+        payload.retain(|byte| *byte != b'\n');
+        let xml = String::from_utf8(Encoding::Base64.decode(&payload)?).ok()?;
+        let outside = [xml.split("<subject>").next()?, xml.rsplit("</subject>").next()?];
+        outside.iter().find_map(|text| Some(text.split_once("<kind>")?.1.split_once('<')?.0.to_owned()))
+    }
+
     fn open_text(&self) -> Option<Regex> {
         Some(self.challenge.clone())
     }

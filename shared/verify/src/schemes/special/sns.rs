@@ -14,6 +14,9 @@ use std::borrow::Cow;
 use std::sync::Arc;
 use time::{Duration, OffsetDateTime};
 
+/// Where SES (two formats), S3, EventBridge and CloudWatch put the type in their messages.
+const TYPES_IN_MESSAGE: [&str; 5] =
+    ["eventType", "notificationType", "Records/0/eventName", "detail-type", "NewStateValue"];
 const NOTIFICATION: [&str; 6] = ["Message", "MessageId", "Subject", "Timestamp", "TopicArn", "Type"];
 const CONFIRMATION: [&str; 7] =
     ["Message", "MessageId", "SubscribeURL", "Timestamp", "Token", "TopicArn", "Type"];
@@ -95,6 +98,14 @@ impl Check for Sns {
 
     fn credential_name(&self) -> String {
         "Signature of the message".into()
+    }
+
+    fn event_type(&self, view: &View<'_>) -> Option<String> {
+        let root = view.json()?;
+        let message = root.get("Message").and_then(Json::text).unwrap_or_default();
+        let inner = Json::parse(message.as_bytes());
+        let own = TYPES_IN_MESSAGE.iter().find_map(|path| inner?.at(path.split('/'))?.text());
+        own.map(Cow::into_owned).or_else(|| Some(root.get("Type")?.text()?.into_owned()))
     }
 
     fn required_key(&self, view: &View<'_>) -> Option<KeyRequest> {
