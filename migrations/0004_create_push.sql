@@ -23,6 +23,7 @@ create table hooks_relay.push_subscriptions (
     filter jsonb,
     signing text not null default 'hooks',
     resign bool not null default true,
+    format text not null default 'auto' check (format in ('auto', 'json', 'slack', 'discord', 'teams', 'google_chat')),
     -- Encrypted with AES-256-GCM, which also authenticates the id and the name of the column.
     secret bytea not null,
     previous_secret bytea,

@@ -40,7 +40,7 @@ async function paths() {
     "/deliveries", "/deliveries?state=failed", "/deliveries/retry?state=failed", "/deliveries/cancel?state=pending", delivery,
     `/deliveries?subscription=${scenario.subscription.split("/").pop()}`, "/rejected", "/sources", "/sources?new", "/sources/orders",
     "/sources?new=file", "/sources/payments", "/sources/code/setup", "/sources/payments/settings", "/sources/payments/delete",
-    scenario.rejected, "/push", "/push?new", scenario.subscription, "/tokens?include_revoked=1", "/tokens?new", "/users", "/users?new",
+    scenario.rejected, "/push", "/push?new", "/push?alerts", scenario.subscription, "/tokens?include_revoked=1", "/tokens?new", "/users", "/users?new",
     "/audit", "/me", "/device"];
   return [...fine.map((path) => [path, 200]), ["/events/nowhere/1", 404]];
 }

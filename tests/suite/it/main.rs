@@ -1,6 +1,7 @@
 //! The tests of the kit, and the tests that start several services together.
 
 mod bytes;
+mod chat;
 mod connections;
 mod edges;
 mod erased;

@@ -3,6 +3,7 @@
 use crate::support::assert_says;
 use hooks_api::accounts::PairingState;
 use hooks_api::audit::AuditOutcome;
+use hooks_api::push::alerts::AlertFormat;
 use hooks_api::push::encrypted::EncryptedSetting;
 use hooks_api::{
     DeliveryState, DueReason, ErrorKind, FailureReason, OnFailure, Outcome, Role, SignatureRenewal,
@@ -241,6 +242,7 @@ async fn enums_have_the_values_of_their_check_constraints() {
         ("subscription_cursors", "state", values!(SubscriptionState)),
         ("subscription_cursors", "window_reason", values!(WindowReason)),
         ("push_subscriptions", "on_failure", values!(OnFailure)),
+        ("push_subscriptions", "format", values!(AlertFormat)),
         ("push_subscriptions", "encrypted_names", values!(EncryptedSetting)),
         ("users", "role", values!(Role)),
         ("invites", "role", values!(Role)),

@@ -127,6 +127,7 @@ pub async fn show(db: &Connection, id: &SubscriptionId) -> Result<Subscription, 
 
 /// The settings before and after an edit, with their secrets.
 struct Edit {
+    source: String,
     present: Settings,
     wanted: Settings,
     /// The names of the settings that differ.
@@ -141,7 +142,7 @@ async fn edit(
     changes: &Map<String, Value>,
 ) -> Result<Edit, OperatorError> {
     let invalid = |errors| OperatorError::Invalid { errors };
-    let Subscription { settings, encrypted_names, state, .. } = show(db, id).await?;
+    let Subscription { source, settings, encrypted_names, state, .. } = show(db, id).await?;
     if state == SubscriptionState::Deleted {
         return Err(OperatorError::NoSubscription(id.to_owned()));
     }
@@ -161,7 +162,7 @@ async fn edit(
     changed.extend(unreadable.into_iter().map(EncryptedSetting::as_str));
     changed.sort_unstable();
     changed.dedup();
-    Ok(Edit { present, wanted, changed: changed.into_iter().map(str::to_owned).collect() })
+    Ok(Edit { source, present, wanted, changed: changed.into_iter().map(str::to_owned).collect() })
 }
 
 /// Checks changes as [`update`] does, and saves nothing. Does not check whether a new name is taken.
@@ -218,6 +219,7 @@ impl Edit {
         let mut errors = self.wanted.errors();
         check_pem(&self.wanted, &mut errors);
         errors.extend(self.disclosure());
+        errors.extend(self.wanted.format_error(&self.source));
         errors.extend(earlier);
         or_invalid(errors)?;
         if self.wanted.signing != self.present.signing {

@@ -73,6 +73,7 @@ async fn every_page_opens_for_an_administrator_and_is_well_formed() {
         "/rejected?source=alpha",
         "/push",
         "/push?new",
+        "/push?alerts",
         &format!("/push/{id}"),
         "/tokens",
         "/tokens?new",

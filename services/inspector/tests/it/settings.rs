@@ -2,6 +2,7 @@
 
 use crate::test_app::{As, Stored, TestApp};
 use hooks_api::OnFailure;
+use hooks_api::push::alerts::{AlertFormat, SYSTEM_SOURCE};
 use hooks_api::push::encrypted::EncryptedSetting;
 use hooks_api::push::settings::Settings;
 use serde_json::{Map, Value, json};
@@ -36,6 +37,31 @@ fn columns(settings: &Settings) -> Map<String, Value> {
     members
 }
 
+#[test]
+fn chat_service_is_detected_from_its_url() {
+    for (url, expected) in [
+        ("hooks.slack.com/services/T/B/x", "slack"),
+        ("team.cloud.mattermost.com/hooks/x", "slack"),
+        ("team.rocket.chat/hooks/x/y", "slack"),
+        ("webexapis.com/v1/webhooks/incoming/x", "slack"),
+        ("chat.example.com/api/v1/external/slack_incoming?api_key=x", "slack"),
+        ("discord.com/api/webhooks/1/x/slack", "slack"),
+        ("Discord.com./api/webhooks/1/slackx?thread_id=2", "discord"),
+        ("canary.discordapp.com/api/v10/webhooks/1/x", "discord"),
+        ("a.0b.environment.api.powerplatform.com:443/powerautomate/automations/direct/workflows/x", "teams"),
+        ("prod-1.westus.logic.azure.com:443/workflows/x/triggers/manual/paths/invoke?sig=x", "teams"),
+        ("team.webhook.office.com/webhookb2/x", "teams"),
+        ("chat.googleapis.com/v1/spaces/x/messages?key=x&token=y", "google_chat"),
+        ("notdiscord.com/api/webhooks/1/x", "json"),
+        ("hooks.slack.com.example.com/hooks.slack.com/", "json"),
+    ] {
+        let settings = Settings { url: format!("https://{url}"), ..Settings::default() };
+        assert_eq!(settings.alert_format(SYSTEM_SOURCE), expected.parse().ok(), "{url}");
+        assert_eq!(settings.alert_format("door"), None);
+        assert_eq!(Settings { transform: Some("…".into()), ..settings }.alert_format(SYSTEM_SOURCE), None);
+    }
+}
+
 /// Fails if a new setting has no column, or is missing from `write_settings.sql`.
 #[tokio::test]
 async fn every_setting_is_stored_and_returned() {
@@ -61,11 +87,11 @@ async fn every_setting_is_stored_and_returned() {
         oauth2: None,
         tls: None,
         transform: None,
+        format: AlertFormat::Teams,
     });
     let app = TestApp::open_with(LOOPBACK).await;
     let admin = app.admin_token().await;
-    app.store("alpha", "1 hour", &[Stored::default()]).await;
-    let new = json!({"source": "alpha", "url": "http://127.0.0.1:9/"});
+    let new = json!({"source": "hooks.system", "url": "http://127.0.0.1:9/"});
     let created = app.call(As::Token(&admin), "POST", "/api/push-subscriptions", new).await.json();
     let path = format!("/api/push-subscriptions/{}", created["id"].as_str().expect("an id"));
     let updated = app.call(As::Token(&admin), "PATCH", &path, json!(changed)).await;

@@ -1,6 +1,7 @@
 //! Runs one attempt: checks the delivery, resolves the address, and sends the request. No transaction is open (L7).
 
 use crate::attempt::backoff;
+use crate::attempt::chat;
 use crate::attempt::config::WorkerConfig;
 use crate::attempt::credentials::Token;
 use crate::attempt::erasure_check::ErasureCheck;
@@ -296,10 +297,13 @@ pub async fn compose<'a>(
     label: Label<'_>,
 ) -> Result<Composed<'a>, Ended> {
     let shape = subscription.shape.as_ref().map_err(|error| Ended::unsendable(&error.message))?;
-    let draft = match scripted {
+    let mut draft = match scripted {
         Some(draft) => draft,
         None => shape.draft(event).map_err(|error| Ended::unsendable(error.message))?,
     };
+    if let Some(format) = subscription.settings.alert_format(&event.source) {
+        chat::apply(format, &mut draft);
+    }
     let token = shape.credentials.token(network, &subscription.config, destination.deadline).await;
     let token =
         token.map_err(|error| Ended::unsendable(format!("the OAuth2 token request failed: {error}")))?;

@@ -1,6 +1,7 @@
 //! Runs one attempt of a claimed delivery. Begin with `deliver.rs`.
 
 pub mod backoff;
+mod chat;
 pub mod config;
 pub mod credentials;
 pub mod deliver;

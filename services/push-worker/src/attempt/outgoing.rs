@@ -49,6 +49,7 @@ impl Shape {
             record_response: _,
             retry: _,
             transform: _,
+            format: _,
         } = settings;
         let signing = parse_signing(signing, &secrets)?;
         let credentials = Credentials::new(settings)?;

@@ -1,5 +1,6 @@
 //! Requests that name only some settings of a subscription.
 
+use super::alerts::AlertFormat;
 use super::encrypted::{BasicAuth, Headers, OAuth2, Tls};
 use super::settings::{NewSubscription, Settings, Start};
 use crate::OnFailure;
@@ -67,6 +68,7 @@ settings_change! {
     oauth2: Option<OAuth2>,
     tls: Option<Tls>,
     transform: Option<String>,
+    format: AlertFormat,
 }
 
 impl SettingsChange {

@@ -1,5 +1,6 @@
 //! Push subscriptions and their deliveries.
 
+pub mod alerts;
 mod changes;
 mod deliveries;
 pub mod encrypted;

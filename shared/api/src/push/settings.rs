@@ -4,6 +4,7 @@
 //! Code that must handle every setting names all fields, without `..`, so that a new setting breaks its build.
 
 use super::RetrySchedule;
+use super::alerts::{AlertFormat, SYSTEM_SOURCE};
 use super::encrypted::{BasicAuth, EncryptedSetting, EncryptedSettings, Headers, OAuth2, Tls};
 use crate::{FieldError, OnFailure, body};
 use serde::{Deserialize, Serialize};
@@ -61,6 +62,10 @@ pub struct Settings {
     pub tls: Option<Tls>,
     /// JavaScript that defines `handler(webhook)` and changes each request. At most 64 KiB.
     pub transform: Option<String>,
+    /// Only for `hooks.system`: the chat service for which alerts are written. `auto` detects it from `url`, and `json`
+    /// sends the event unchanged.
+    #[serde(default)]
+    pub format: AlertFormat,
 }
 
 impl Default for Settings {
@@ -86,6 +91,7 @@ impl Default for Settings {
             oauth2: None,
             tls: None,
             transform: None,
+            format: AlertFormat::Auto,
         }
     }
 }
@@ -186,6 +192,25 @@ impl Settings {
         Self { headers, basic_auth, oauth2, tls, transform, ..self }
     }
 
+    /// The format that applies, which is never `auto`. None for another source, or if a script builds the request. Needs
+    /// the whole URL and the encrypted settings.
+    pub fn alert_format(&self, source: &str) -> Option<AlertFormat> {
+        (source == SYSTEM_SOURCE && self.transform.is_none()).then(|| match self.format {
+            AlertFormat::Auto => AlertFormat::detect(&self.url).unwrap_or(AlertFormat::Json),
+            named => named,
+        })
+    }
+
+    /// Rejects a `format` that would have no effect.
+    pub fn format_error(&self, source: &str) -> Option<FieldError> {
+        let message = match source {
+            SYSTEM_SOURCE => "cannot be combined with a script: remove the script, or use `auto`",
+            _ => "applies only to the source hooks.system: use a script to change other events",
+        };
+        (self.format != AlertFormat::Auto && self.alert_format(source).is_none())
+            .then(|| FieldError::new("format", message))
+    }
+
     /// Whether the subscription is disabled when a delivery has failed permanently.
     pub fn stops_on_failure(&self) -> bool {
         self.ordered && self.on_failure == OnFailure::Stop
@@ -216,6 +241,8 @@ impl Settings {
             oauth2: _,
             tls: _,
             transform: _,
+            // Depends on the source: see `format_error`.
+            format: _,
         } = self;
         let mut errors = Vec::new();
         let mut check = |field: &str, verdict: Result<(), FieldError>| {
@@ -323,6 +350,7 @@ impl NewSubscription {
     /// Everything that is invalid, except for the destination's address.
     pub fn errors(&self) -> Vec<FieldError> {
         let mut errors = self.settings.errors();
+        errors.extend(self.settings.format_error(&self.source));
         let fits = |secret: &String| {
             (16..=512).contains(&secret.len()) && secret.chars().all(|c| c.is_ascii_graphic())
         };

@@ -1,5 +1,6 @@
 //! Push subscriptions, their status and their tests.
 
+use super::alerts::{AlertFormat, SYSTEM_SOURCE};
 use super::encrypted::EncryptedSetting;
 use super::settings::{Settings, StoredSettings};
 use super::{Lag, ResponseText};
@@ -89,6 +90,25 @@ impl Subscription {
     /// The events that wait to be sent, with or without a delivery.
     pub fn pending(&self) -> i64 {
         self.lag.events
+    }
+
+    /// The format of its alerts. Unlike [`Settings::alert_format`], it does not need the script itself.
+    pub fn alert_format(&self) -> Option<AlertFormat> {
+        let has_script = self.encrypted_names.contains(&EncryptedSetting::Transform);
+        self.settings.alert_format(&self.source).filter(|_| !has_script)
+    }
+
+    /// Why alerts do not arrive here. No alert can report that, so the overview and `hooksctl doctor` do.
+    pub fn alert_problem(&self) -> Option<&str> {
+        match self.state {
+            _ if self.source != SYSTEM_SOURCE => None,
+            SubscriptionState::Paused => Some("the subscription is paused"),
+            SubscriptionState::Disabled => Some("the subscription is disabled"),
+            SubscriptionState::Active if self.failing_since.is_some() && self.open + self.failed > 0 => {
+                Some(self.last_error.as_deref().unwrap_or("no request succeeds"))
+            }
+            SubscriptionState::Active | SubscriptionState::Deleted => None,
+        }
     }
 
     /// Whether it is idle because its filter has excluded all recent events.

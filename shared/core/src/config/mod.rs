@@ -20,6 +20,7 @@ mod reference;
 mod tests;
 
 pub use hooks_api::duration::parse as parse_duration;
+pub use hooks_api::push::alerts::SYSTEM_SOURCE;
 pub use outbox::Outbox;
 pub use push::PushSettings;
 pub use recover::{Provider, Recover};
@@ -39,8 +40,6 @@ use table::{Errors, Table};
 
 /// Default of `body_size_limit`, in bytes.
 pub const DEFAULT_BODY_LIMIT: u64 = 1 << 20;
-/// The built-in source with the relay's own events.
-pub const SYSTEM_SOURCE: &str = "hooks.system";
 
 /// The program that reads the configuration. It decides which keys are resolved.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

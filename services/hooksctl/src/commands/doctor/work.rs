@@ -72,6 +72,7 @@ async fn deliveries(inspector: &Inspector) -> Result<Vec<Finding>> {
         };
         findings.push(Finding::good("deliveries", &brief).brief(&brief));
     }
+    findings.extend(subscriptions.iter().filter_map(undelivered_alerts));
     findings.extend(unmatched(&subscriptions));
     let now = OffsetDateTime::now_utc();
     findings.extend(subscriptions.iter().flat_map(|subscription| expiring(&subscription.settings, now)));
@@ -95,6 +96,13 @@ async fn deliveries(inspector: &Inspector) -> Result<Vec<Finding>> {
         findings.push(advice.command(format!("hooksctl push add {SYSTEM_SOURCE} URL --name alerts")));
     }
     Ok(findings)
+}
+
+fn undelivered_alerts(subscription: &Subscription) -> Option<Finding> {
+    let (problem, name) = (printable(subscription.alert_problem()?), printable(&subscription.settings.name));
+    let action = if subscription.state == SubscriptionState::Active { "test" } else { "resume" };
+    let finding = Finding::warning("alerts", format!("{name}: alerts do not arrive: {problem}"));
+    Some(finding.command(format!("hooksctl push {action} {}", quoted(&name))))
 }
 
 /// Names the filter that has excluded the most events in a row. Rare events are normal, so this is no warning.

@@ -13,6 +13,7 @@ use crate::output::fields::json_line;
 use crate::output::{counted, done, line, note, printable, quoted, step};
 use anyhow::{Context, Result};
 use hooks_api::SubscriptionId;
+use hooks_api::push::alerts::AlertFormat;
 use hooks_api::push::settings::Start;
 use hooks_api::push::{
     CreateSubscriptionRequest, FilterPreviewQuery, PauseRequest, RotateSecretRequest, SettingsChange,
@@ -97,6 +98,18 @@ pub async fn add(global: &Global, args: AddArgs) -> Result<()> {
     };
     let events = if filter.is_none() { events } else { format!("{events} that match the filter") };
     done(&format!("{events} go to {}", printable(&subscription.settings.url)));
+    match subscription.alert_format() {
+        Some(AlertFormat::Json) if subscription.settings.format == AlertFormat::Auto => {
+            let name = printable(&subscription.settings.name);
+            note("Alerts are sent as JSON, because the URL is not that of a known chat service.");
+            note(&step(
+                "For a self-hosted chat",
+                &format!("hooksctl push update {} --format slack", quoted(&name)),
+            ));
+        }
+        Some(format) => note(&format!("Alerts are sent in the {} format.", format.title())),
+        None => {}
+    }
     if let Some(filter) = filter {
         report_matches(&inspector, &source, &filter).await;
     }

@@ -2,6 +2,7 @@
 
 use super::destination::{Destination, Removals};
 use crate::error::CommandError;
+use hooks_api::push::alerts::AlertFormat;
 use hooks_api::push::{RetrySchedule, SettingsChange};
 use hooks_api::{FieldError, OnFailure};
 use hooks_filter::Filter;
@@ -19,6 +20,12 @@ pub struct Settings {
     r#where: Option<Value>,
     #[command(flatten)]
     destination: Destination,
+    /// Chat service that gets the alerts of hooks.system [default: auto]
+    ///
+    /// slack, discord, teams or google_chat. Use slack for Mattermost and Rocket.Chat. `auto` detects the service from the
+    /// URL, and `json` sends the event unchanged.
+    #[arg(long, value_name = "FORMAT", hide_short_help = true)]
+    format: Option<AlertFormat>,
     /// Signature: hooks, standard_webhooks, stripe, …
     ///
     /// Any preset that can sign.
@@ -143,6 +150,7 @@ impl Settings {
             oauth2,
             tls,
             transform,
+            format: self.format,
         })
     }
 }

@@ -222,6 +222,8 @@ fn setting_rows(subscription: &Subscription) -> Vec<(&'static str, String)> {
         oauth2: _,
         tls: _,
         transform: _,
+        // Shown as it applies.
+        format: _,
     } = &subscription.settings;
     let text_if = |holds: bool, text: &str| if holds { text } else { "" }.to_owned();
     let concurrency = match ordered {
@@ -237,6 +239,7 @@ fn setting_rows(subscription: &Subscription) -> Vec<(&'static str, String)> {
         ("Path", text_if(*preserve_path, "appends the event's path and query")),
         ("Credentials", text_if(*forward_credentials, "sends the provider's credentials")),
         ("Proxy headers", text_if(*keep_proxy_headers, "sends the headers of your proxies")),
+        ("Format", subscription.alert_format().map_or("", |format| format.title()).to_owned()),
         ("Script", encrypted(subscription, EncryptedSetting::Transform)),
         ("Headers", encrypted(subscription, EncryptedSetting::Headers)),
         ("Basic auth", encrypted(subscription, EncryptedSetting::BasicAuth)),

@@ -20,7 +20,7 @@ fn own(sources: &[Source]) -> impl Iterator<Item = &Source> {
     sources.iter().filter(|source| source.name != SYSTEM_SOURCE)
 }
 
-pub fn page(context: &RequestContext, sources: &[Source]) -> Response {
+pub fn page(context: &RequestContext, sources: &[Source], alerts: &Markup) -> Response {
     let position =
         Position::from_heads(sources.iter().map(|source| (source.name.as_str(), source.last_sequence)));
     let dev = context.state.dev.as_ref().filter(|_| context.caller.is_admin());
@@ -34,7 +34,7 @@ pub fn page(context: &RequestContext, sources: &[Source]) -> Response {
     let Some(source) = source else {
         let content = html! {
             (attention)
-            @if context.caller.is_admin() { div.card { (connect_step(context)) } }
+            @if context.caller.is_admin() { div.card { (connect_step(context)) } (alerts) }
             @else if attention.0.is_empty() {
                 div.card { p { "You do not have access to any source yet. Ask an administrator." } }
             }
@@ -52,7 +52,7 @@ pub fn page(context: &RequestContext, sources: &[Source]) -> Response {
             h2 { "Get events in your app while you develop" } div.command { (copyable("forward", &forward)) }
         }
         @if context.caller.is_admin() { li.card { (connect_step(context)) } }
-    } p { "The " a href="/help" { "guide" } " explains these steps, and what comes next." } };
+    } p { "The " a href="/help" { "guide" } " explains these steps, and what comes next." } (alerts) };
     page_with(context, "Waiting for your first event", listening, content)
 }
 

@@ -8,6 +8,7 @@ use crate::http::caller::VisibleSources;
 use crate::http::error::Error;
 use crate::http::{RequestContext, Response, encode};
 use crate::push::api::subscriptions::visible as visible_subscriptions;
+use crate::push::pages::alerts;
 use crate::push::pages::status::{Problem, Row, StatusList, is_failing, problem, success_tile, urgency};
 use crate::push::store::deliveries::DeliveryFilter;
 use crate::push::store::status::Success;
@@ -51,12 +52,15 @@ struct Status {
 
 pub async fn show(context: RequestContext) -> Result<Response, Error> {
     let mut sources = visible(&context).await?;
-    if first_run::is_waiting(&sources) && store_problems(&*context.connection().await?).await?.is_empty() {
-        return Ok(first_run::page(&context, &sources));
+    let mut subscriptions = visible_subscriptions(&context, None).await?;
+    if first_run::is_waiting(&sources)
+        && subscriptions.iter().all(|subscription| subscription.alert_problem().is_none())
+        && store_problems(&*context.connection().await?).await?.is_empty()
+    {
+        return Ok(first_run::page(&context, &sources, &alerts::offer(&context, &subscriptions)));
     }
     let period = period::chosen(&context, Period::Hour);
     let (overview, span) = api::read(&context, period).await?;
-    let mut subscriptions = visible_subscriptions(&context, None).await?;
     subscriptions.sort_by(|a, b| urgency(a).cmp(&urgency(b)));
     let since = |period| span.to - period::length(period);
     let db = context.connection().await?;
@@ -110,15 +114,12 @@ impl Status {
         }
     }
 
-    /// Whether there are subscriptions, but none for the relay's own events.
-    fn lacks_alerts(&self) -> bool {
-        !self.subscriptions.is_empty()
-            && self.subscriptions.iter().all(|subscription| subscription.source != SYSTEM_SOURCE)
-    }
-
     /// What needs attention, or one line that says that nothing does.
     async fn findings(&self, context: &RequestContext) -> Result<Markup, Error> {
-        let troubled = self.subscriptions.iter().filter(|subscription| problem(subscription).is_some());
+        let troubled = self
+            .subscriptions
+            .iter()
+            .filter(|subscription| problem(subscription).is_some() && subscription.alert_problem().is_none());
         let statuses =
             StatusList::load(context, troubled.clone().take(MAX_UNFOLDED).cloned().collect()).await?;
         let unlisted = troubled.count() - statuses.rows.len();
@@ -130,9 +131,11 @@ impl Status {
         }
         let failed =
             statuses.rows.iter().filter(|row| problem(&row.subscription) == Some(Problem::Failed)).count();
+        let undelivered: Vec<_> = self.subscriptions.iter().filter_map(undelivered_alerts).collect();
         // A missing service may be why receivers get nothing, so it must not be folded away behind them.
-        let at = failed.min(MAX_FINDINGS - 1);
+        let at = failed.min((MAX_FINDINGS - 1).saturating_sub(undelivered.len()));
         problems.splice(at..at, self.service_problems());
+        problems.splice(0..0, undelivered);
         problems.splice(0..0, self.overview.store_problems.iter().map(store_problem));
         if context.caller.is_admin() {
             let outboxes: Vec<&String> = context.state.config.outboxes.keys().collect();
@@ -160,12 +163,7 @@ impl Status {
                     @if total > problems.len() { p.hint { "Only the first " (MAX_UNFOLDED) " are listed." } }
                 } } }
             }
-            @if self.lacks_alerts() && context.caller.is_admin() {
-                p.hint {
-                    "No alert is sent when a receiver fails. "
-                    a href="/push?new=1&source=hooks.system" { "Send alerts to a chat or another URL" } "."
-                }
-            }
+            (alerts::offer(context, &self.subscriptions))
         })
     }
 
@@ -306,6 +304,15 @@ fn store_problem(problem: &StoreProblem) -> Markup {
     let words =
         html! { strong { "ingest" } " Cannot store events: " (problem.reason()) ". " (problem.advice()) };
     finding(Tone::Bad, words, html! {})
+}
+
+fn undelivered_alerts(subscription: &Subscription) -> Option<Markup> {
+    let (problem, path) = (subscription.alert_problem()?, format!("/push/{}", subscription.id));
+    let words = html! {
+        strong { a href=(path) { (subscription.settings.name) } }
+        " Alerts do not arrive: " (prose(problem.trim_end_matches('.'))) "."
+    };
+    Some(finding(Tone::Bad, words, html! { a.button href=(path) { "Review" } }))
 }
 
 fn ingest_problem(problem: &IngestProblem) -> Markup {

@@ -7,6 +7,7 @@ use crate::push::subscriptions;
 use crate::push::test_requests;
 use crate::push::{encrypted, secrets, settings_context};
 use crate::ui::phrases;
+use hooks_api::push::alerts::AlertFormat;
 use hooks_api::push::settings::{NewSubscription, Settings, sign_by_default};
 use hooks_api::push::{
     PauseRequest, RotateSecretRequest, Subscription, SubscriptionQuery, SubscriptionWithSecret, TestResult,
@@ -123,6 +124,8 @@ pub fn shown_url(url: &str) -> String {
 /// Hides the path and query of the URL from everybody but administrators.
 fn as_seen(context: &RequestContext, mut subscription: Subscription) -> Subscription {
     if !context.caller.is_admin() {
+        // The origin is not enough to detect it.
+        subscription.settings.format = subscription.alert_format().unwrap_or_default();
         subscription.settings.url = origin(&subscription.settings.url);
     }
     subscription
@@ -327,6 +330,8 @@ pub async fn test(context: RequestContext) -> Result<WithHeader<NoContent>, Erro
 
 const UNSIGNED_TEST: &str =
     "A test does not have the provider's signature, so a handler that checks that signature will reject it.";
+const UNCONFIRMED_TEST: &str = "Teams responds before it runs the workflow, so check that the message has appeared. \
+    If not, the workflow's run history says why.";
 
 /// The test that the path names.
 pub async fn find_test(context: &RequestContext, subscription: &Subscription) -> Result<TestResult, Error> {
@@ -341,7 +346,8 @@ pub async fn find_test(context: &RequestContext, subscription: &Subscription) ->
     let note = scheme
         .filter(|_| !context.state.is_published(&subscription.source))
         .map(|_| UNSIGNED_TEST.to_owned());
-    Ok(TestResult { test, note })
+    let is_unconfirmed = test.status == Some(202) && subscription.alert_format() == Some(AlertFormat::Teams);
+    Ok(TestResult { test, note: note.or_else(|| is_unconfirmed.then(|| UNCONFIRMED_TEST.to_owned())) })
 }
 
 pub async fn show_test(context: RequestContext) -> Result<Json<TestResult>, Error> {

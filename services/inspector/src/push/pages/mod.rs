@@ -1,5 +1,6 @@
 //! The pages of push subscriptions and deliveries.
 
+pub mod alerts;
 pub mod bulk;
 pub mod deliveries;
 pub mod delivery;

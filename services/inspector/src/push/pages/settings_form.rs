@@ -1,7 +1,7 @@
 //! The form that edits a subscription.
 
 use super::status::is_failing;
-use super::{destination, script_preview};
+use super::{alerts, destination, script_preview};
 use crate::http::error::Error;
 use crate::http::{Pairs, RequestContext};
 use crate::ui::fields::{
@@ -13,6 +13,7 @@ use hooks_api::SubscriptionState;
 use hooks_api::push::Subscription;
 use hooks_api::push::encrypted::EncryptedSetting;
 use hooks_api::push::settings::Settings;
+use hooks_core::config::SYSTEM_SOURCE;
 use maud::{Markup, html};
 use serde_json::{Map, Value};
 
@@ -25,6 +26,7 @@ pub fn show(context: &RequestContext, subscription: &Subscription, sent: Option<
     let Settings {
         name,
         r#where,
+        format,
         signing,
         resign,
         max_in_flight,
@@ -80,6 +82,7 @@ pub fn show(context: &RequestContext, subscription: &Subscription, sent: Option<
                     placeholder="Leave empty to keep the current one" autocomplete="off";
             },
         ))
+        @if subscription.source == SYSTEM_SOURCE { (alerts::format_field(format.as_str())) }
         (filter_field(&r#where.as_ref().map(filter_text).unwrap_or_default()))
         (field(
             "max_in_flight",

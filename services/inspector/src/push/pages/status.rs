@@ -9,6 +9,7 @@ use crate::ui::fields::{button, filter_text};
 use crate::ui::layout::finding;
 use crate::ui::phrases::{counted, pending_count};
 use crate::ui::words::{Tone, count, duration, percent, prose, status};
+use hooks_api::push::alerts::AlertFormat;
 use hooks_api::push::{MAX_COUNTED, Subscription};
 use hooks_api::{DeliveryState, SubscriptionState};
 use maud::{Markup, Render, html};
@@ -205,10 +206,13 @@ impl Row {
             && !subscription.source_paused
             && subscription.open > 0
             && (is_failing(subscription) || !has_due && metrics.in_flight == 0);
+        let is_chat = subscription.alert_format().is_some_and(|format| format != AlertFormat::Json);
         let words = html! {
             (self.words())
             @if is_failing(subscription) {
-                " " (next_step(subscription.last_status))
+                @if is_chat && matches!(subscription.last_status, Some(400..=404)) {
+                    " Check the format, and that the chat's webhook still exists."
+                } @else { " " (next_step(subscription.last_status)) }
                 " Then send the backlog, or wait for the next attempt."
             }
             @if subscription.failed > 0 { " Failed deliveries are not retried automatically." }

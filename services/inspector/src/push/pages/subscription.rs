@@ -146,6 +146,8 @@ fn facts(subscription: &Subscription, notes: &[String]) -> Markup {
         oauth2: _,
         tls: _,
         transform: _,
+        // Shown as it applies.
+        format: _,
     } = &subscription.settings;
     let shown = shown_url(url);
     html! { div.card { dl.facts {
@@ -159,6 +161,7 @@ fn facts(subscription: &Subscription, notes: &[String]) -> Markup {
             Some(filter) => code { (filter_text(filter)) },
             None => "All events"
         } }
+        @if let Some(format) = subscription.alert_format() { dt { "Format" } dd { (format.title()) } }
         @if *preserve_path { dt { "Path and query" } dd { "Appended to the URL" } }
         @if !subscription.encrypted_names.is_empty() {
             dt { "Uses" } dd { (destination::titles(&subscription.encrypted_names)) }

@@ -1,7 +1,7 @@
 //! Push subscriptions: the list, creating one, and actions on one.
 
-use super::destination;
 use super::status::StatusList;
+use super::{alerts, destination};
 use crate::http::error::Error;
 use crate::http::{Pairs, RequestContext, Response, encode};
 use crate::push::api::subscriptions::{
@@ -20,6 +20,7 @@ use crate::ui::words::{Tone, took};
 use hooks_api::push::{Subscription, TestResult, TestState};
 use hooks_core::ExposeSecret as _;
 use hooks_core::Secret;
+use hooks_core::config::SYSTEM_SOURCE;
 use maud::{Markup, html};
 use serde_json::Value;
 
@@ -34,6 +35,9 @@ pub async fn list(context: RequestContext) -> Result<Response, Error> {
             "New subscription",
             create_form(&context, &context.query.only(&PREFILLED), None),
         ));
+    }
+    if context.caller.is_admin() && context.query.raw("alerts").is_some() {
+        return Ok(alerts::page(&context, &Pairs::default(), None));
     }
     let source = context.query.text("source")?;
     let statuses = StatusList::load(&context, visible(&context, source.as_deref()).await?).await?;
@@ -88,6 +92,7 @@ fn create_form(context: &RequestContext, given: &Pairs, error: Option<&Error>) -
                         autocomplete="off";
                 },
             ))
+            @if value("source") == SYSTEM_SOURCE { (alerts::format_field(value("format"))) }
             (filter_field(value("where")))
             (select("start", "Start with", "", &starts, value("start")))
             (select(
@@ -109,6 +114,9 @@ fn create_form(context: &RequestContext, given: &Pairs, error: Option<&Error>) -
 
 pub async fn create(context: RequestContext) -> Result<Response, Error> {
     let form = context.form()?;
+    if context.query.raw("alerts").is_some() {
+        return alerts::create(&context, &form).await;
+    }
     match try_create(&context, &form).await {
         Ok((created, secret)) => Ok(secret_page(&context, &created, &secret)),
         Err(error) if error.status() < 500 => {
@@ -127,7 +135,7 @@ pub async fn create(context: RequestContext) -> Result<Response, Error> {
 async fn try_create(context: &RequestContext, form: &Pairs) -> Result<(Subscription, Secret), Error> {
     let mut fields = destination::changes(form, &Pairs::default())?;
     fields.insert("preserve_path".to_owned(), form.flag("preserve_path").into());
-    for name in ["source", "url", "name", "start", "signing"] {
+    for name in ["source", "url", "name", "start", "signing", "format"] {
         if let Some(value) = form.get(name).filter(|value| !value.is_empty()) {
             fields.insert(name.to_owned(), Value::from(value));
         }

@@ -1,6 +1,7 @@
 //! Reads `keys.yaml`, and adds the subscription settings from the API's types.
 
 use hooks_api::OnFailure;
+use hooks_api::push::alerts::AlertFormat;
 use hooks_api::push::settings::{NewSubscription, Settings};
 use serde::{Deserialize, Deserializer};
 use serde_json::{Map, Value, json};
@@ -138,9 +139,13 @@ fn add_subscription_settings(keys: &mut Vec<(String, Key)>) {
 /// Converts a property of the API's schema.
 fn setting(name: &str, property: &Value) -> Key {
     let about = property["description"].as_str().unwrap_or_default().replace('\n', " ");
-    if property["$ref"].as_str().is_some_and(|target| target.ends_with(&*OnFailure::name())) {
-        let values = serde_json::from_value(json!(OnFailure::schema())["enum"].take()).expect("names");
-        return Key { values, about, ..Key::default() };
+    for (kind, schema) in
+        [(OnFailure::name(), OnFailure::schema()), (AlertFormat::name(), AlertFormat::schema())]
+    {
+        if property["$ref"].as_str().is_some_and(|target| target.ends_with(&*kind)) {
+            let values = serde_json::from_value(json!(schema)["enum"].take()).expect("names");
+            return Key { values, about, ..Key::default() };
+        }
     }
     // An optional setting has a list of types, which ends with `null`.
     let kind = match property["type"].as_str().or(property["type"][0].as_str()) {
