@@ -108,10 +108,10 @@ impl<'js> Script<'js> {
     }
 
     fn call(&self, webhook: String, payload: Payload) -> Result<Output, ScriptError> {
-        let has_long_number = payload.is_json && payload.has_long_number();
+        let quoted = payload.with_quoted_numbers();
         let call = || {
             let result: Object =
-                self.export("transform")?.call((webhook, payload.text, payload.is_json, has_long_number))?;
+                self.export("transform")?.call((webhook, payload.text, payload.is_json, quoted))?;
             match result.get::<_, Option<String>>("invalid")? {
                 Some(message) => Ok(Err(ScriptError::invalid(message))),
                 None => Ok(output(&result.get::<_, String>("returned")?, result.get("body")?)),
@@ -137,7 +137,7 @@ impl<'js> Script<'js> {
             return ScriptError::memory_limit().at(line);
         }
         let kind = if name.as_deref() == Some("SyntaxError") { syntax_kind } else { ErrorKind::Exception };
-        let message = self.export("show").and_then(|show| show.call::<_, String>((thrown,)));
+        let message = self.export("explain").and_then(|explain| explain.call::<_, String>((thrown,)));
         ScriptError::new(kind, message.as_deref().unwrap_or("the script threw an exception")).at(line)
     }
 }

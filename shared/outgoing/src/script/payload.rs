@@ -4,6 +4,7 @@ use super::{ErrorKind, MAX_BODY_BYTES, ScriptError};
 use bytes::Bytes;
 use hooks_filter::{BodyFormat, Unreadable};
 use hooks_http1::Header;
+use std::ops::Range;
 
 /// JavaScript's numbers are exact up to 2^53, which has 16 digits.
 const UNSAFE_DIGITS: usize = 16;
@@ -33,21 +34,47 @@ impl Payload {
         Ok(Self { text, is_json })
     }
 
-    /// Whether the JSON may have an integer that needs a `BigInt`. Parsing such JSON is several times slower.
-    pub fn has_long_number(&self) -> bool {
-        let (mut digits, mut is_in_string) = (0, false);
-        let mut bytes = self.text.bytes();
-        while let Some(byte) = bytes.next() {
-            match byte {
-                b'\\' => _ = bytes.next(),
-                b'"' => is_in_string = !is_in_string,
-                _ => {}
-            }
-            digits = if byte.is_ascii_digit() && !is_in_string { digits + 1 } else { 0 };
-            if digits == UNSAFE_DIGITS {
-                return true;
-            }
+    /// The JSON with every number as a string. None if JavaScript keeps the text of all its numbers anyway, which is
+    /// several times faster.
+    pub fn with_quoted_numbers(&self) -> Option<String> {
+        if !self.is_json || !self.numbers().any(|number| may_change(&self.text[number])) {
+            return None;
         }
-        false
+        let (mut quoted, mut copied) = (String::new(), 0);
+        for Range { start, end } in self.numbers() {
+            quoted.extend([&self.text[copied..start], "\"", &self.text[start..end], "\""]);
+            copied = end;
+        }
+        quoted.push_str(&self.text[copied..]);
+        Some(quoted)
     }
+
+    /// Where the JSON has numbers.
+    fn numbers(&self) -> impl Iterator<Item = Range<usize>> {
+        let mut bytes = self.text.bytes().enumerate();
+        std::iter::from_fn(move || {
+            let mut is_in_string = false;
+            loop {
+                match bytes.next()? {
+                    (_, b'\\') => _ = bytes.next(),
+                    (_, b'"') => is_in_string = !is_in_string,
+                    (start, b'-' | b'0'..=b'9') if !is_in_string => {
+                        let next = bytes.find(|(_, byte)| {
+                            !matches!(byte, b'0'..=b'9' | b'.' | b'e' | b'E' | b'+' | b'-')
+                        });
+                        return Some(start..next.map_or(self.text.len(), |(end, _)| end));
+                    }
+                    _ => {}
+                }
+            }
+        })
+    }
+}
+
+/// Whether JavaScript may write this number differently. It writes those below 0.000001 with an exponent.
+fn may_change(number: &str) -> bool {
+    number.len() >= UNSAFE_DIGITS
+        || number == "-0"
+        || number.contains(['e', 'E'])
+        || number.contains('.') && (number.ends_with('0') || number.contains("0.000000"))
 }

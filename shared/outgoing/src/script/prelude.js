@@ -4,6 +4,10 @@
 const { parse, stringify, rawJSON } = JSON;
 const SVIX_MEMBERS = ["payload", "headers", "method", "url", "cancel", "eventType", "eventId", "path", "query"];
 const HOOKDECK_MEMBERS = ["body", "headers", "path", "query", "parsed_query"];
+const VALUES = "scripts have no environment: write values into the script, and credentials into the subscription's " +
+  "headers (--header); both are stored encrypted";
+const DATES = "use toISOString(), or getUTCHours() and the like with your own offset";
+const NUMBERS = "use toFixed() or String(), and replace() for separators";
 
 let hookdeckHandler;
 // Set when the result is invalid, to tell that from an exception of the script.
@@ -19,6 +23,64 @@ export function install(log) {
   BigInt.prototype.toJSON = function () {
     return rawJSON(this.toString());
   };
+  const withoutZeros = (text) => text.replace(/(^|[/ ])0+/g, "$1");
+  for (const name of ["toLocaleString", "toLocaleDateString", "toLocaleTimeString"]) {
+    onlyEnglish(Date, name, DATES, withoutZeros);
+  }
+  for (const type of [Number, BigInt]) onlyEnglish(type, "toLocaleString", NUMBERS, englishNumber);
+  for (const type of [Array, Object.getPrototypeOf(Uint8Array)]) onlyEnglish(type, "toLocaleString", "use join()");
+  onlyEnglish(String, "toLocaleLowerCase", "use toLowerCase()");
+  onlyEnglish(String, "toLocaleUpperCase", "use toUpperCase()");
+  const { localeCompare } = String.prototype;
+  String.prototype.localeCompare = function (other, locale, options) {
+    if (locale === undefined && options === undefined) return localeCompare.call(this, other);
+    throw new RangeError("localeCompare supports no locale and no options; compare toLowerCase() or Number() of both");
+  };
+}
+
+// QuickJS ignores the locale and the options. `adjust` turns its result into that of Node.
+function onlyEnglish({ prototype }, name, alternative, adjust = String) {
+  const original = prototype[name];
+  function value(locale = "en-US", options) {
+    if (locale === "en-US" && options === undefined) return adjust(original.call(this));
+    throw new RangeError(`${name} supports only "en-US", without a time zone or other options; ${alternative}`);
+  }
+  Object.defineProperty(prototype, name, { value, writable: true, configurable: true });
+}
+
+// Groups thousands, and rounds to three decimals.
+function englishNumber(text) {
+  if (text.includes("e-")) text = Number(text).toFixed(4);
+  const [, sign, whole, fraction] = /^(-?)(\d+)\.?(\d*)$/.exec(text) ?? [];
+  if (!whole) return text;
+  const digits = String((BigInt(whole + fraction.padEnd(4, "0").slice(0, 4)) + 5n) / 10n).padStart(4, "0");
+  return sign + digits.slice(0, -3).replace(/\B(?=(\d{3})+$)/g, ",") + `.${digits.slice(-3)}`.replace(/\.?0*$/, "");
+}
+
+// Adds an alternative to the error for a global of other runtimes. They stay undefined, so that `typeof` can test them.
+export function explain(thrown) {
+  const message = show(thrown);
+  const missing = /^ReferenceError: (\S+) is not defined$/.exec(message)?.[1];
+  const found = [
+    ["process env $env Deno", VALUES],
+    ["Intl Temporal", `for dates, ${DATES}; for numbers, ${NUMBERS}`],
+    ["fetch XMLHttpRequest", "scripts have no network: add another subscription, or let the receiver make the request"],
+    ["require module exports", "scripts have no modules: put all code into one file, with function handler(webhook)"],
+    ["Buffer TextEncoder TextDecoder", "use btoa() and atob(), and unescape(encodeURIComponent(text)) for UTF-8"],
+    ["URL URLSearchParams", "read the event's parameters from query, and build URLs with encodeURIComponent()"],
+    ["crypto", "sign with the subscription's setting `signing`, and use the event's id as a unique value"],
+    ["setTimeout setInterval setImmediate", "scripts cannot wait: slow down with the subscription's setting `rate`"],
+    ["structuredClone", "use {...value} or JSON.parse(JSON.stringify(value))"],
+  ].find(([names]) => names.split(" ").includes(missing));
+  return found ? `${message}; ${found[1]}` : message;
+}
+
+// Makes a member that only Svix or Hookdeck has throw, instead of being undefined.
+function without(object, name) {
+  const get = () => {
+    throw new TypeError(`${name} is not available; ${VALUES}`);
+  };
+  return Object.defineProperty(object, name, { get, configurable: true });
 }
 
 export function show(value) {
@@ -35,9 +97,10 @@ export function hasHandler() {
 }
 
 // Returns {returned, body}, where `returned` is the JSON of `Returned` (protocol.rs), or {invalid: message}.
-export function transform(json, text, isJson, hasLongNumber) {
+// `quoted` comes from `with_quoted_numbers` (payload.rs).
+export function transform(json, text, isJson, quoted) {
   const { rawQuery, ...webhook } = parse(json);
-  webhook.payload = isJson ? parse(text, hasLongNumber ? keepIntegers : undefined) : text;
+  webhook.payload = quoted ? parseExactly(text, quoted) : isJson ? parse(text) : text;
   const before = encode(webhook.payload);
   try {
     const result = hookdeckHandler ? callHookdeck(webhook, rawQuery) : callSvix(webhook);
@@ -45,6 +108,7 @@ export function transform(json, text, isJson, hasLongNumber) {
     const after = result.body ?? before;
     const isChanged = after.kind !== before.kind || after.text !== before.text;
     result.body = isChanged ? after.kind : undefined;
+    if (isChanged && quoted && after.kind === "Json") after.text = JSON.stringify(after.value);
     return { returned: stringify(result), body: isChanged ? after.text.toWellFormed() : "" };
   } catch (error) {
     if (invalidResult) return { invalid: invalidResult.toWellFormed() };
@@ -52,14 +116,49 @@ export function transform(json, text, isJson, hasLongNumber) {
   }
 }
 
-function keepIntegers(key, value, context) {
-  const isUnsafe = typeof value === "number" && Math.abs(value) > Number.MAX_SAFE_INTEGER;
-  return isUnsafe && /^-?\d+$/.test(context.source) ? BigInt(context.source) : value;
+// Parses the payload, and makes JSON.stringify write its numbers as they were received. Numbers have no identity, so
+// one counts as unchanged if the payload had its value at the same place, or else under the same name. A fraction can
+// come from anywhere. An integer cannot, or a script's own 1 would turn into 1.0, which typed receivers reject.
+function parseExactly(json, quoted) {
+  // For each object or list of the payload, a twin that has strings instead of numbers.
+  const twins = new Map();
+  // The text for each `label`, or null if the payload has several.
+  const texts = new Map();
+  const label = (holder, key, number) =>
+    !Number.isSafeInteger(number) ? number : Array.isArray(holder) ? undefined : `${number} ${key}`;
+  function visit(holder, twin) {
+    twins.set(holder, twin);
+    for (const key of Array.isArray(holder) ? holder.keys() : Object.keys(holder)) {
+      const value = holder[key], text = twin[key];
+      if (typeof value === "object" && value) visit(value, text);
+      else if (typeof value !== "number") twin[key] = null;
+      else if (Math.abs(value) > Number.MAX_SAFE_INTEGER && /^-?\d+$/.test(text)) holder[key] = BigInt(text);
+      else {
+        const name = label(holder, key, value);
+        if (name !== undefined) texts.set(name, texts.has(name) && texts.get(name) !== text ? null : text);
+      }
+    }
+  }
+  const root = { "": parse(json) }, rootTwin = { "": parse(quoted) };
+  visit(root, rootTwin);
+
+  function restore(key, value) {
+    const twin = (twins.get(this) ?? (key === "" ? rootTwin : undefined))?.[key];
+    if (typeof value === "number") {
+      const text = typeof twin === "string" && Object.is(+twin, value) ? twin : texts.get(label(this, key, value));
+      return text && Object.is(+text, value) ? rawJSON(text) : value;
+    }
+    // A copy takes the place of its original.
+    if (twin && typeof twin === "object" && typeof value === "object" && !twins.has(value)) twins.set(value, twin);
+    return value;
+  }
+  JSON.stringify = (value, replacer, space) => stringify(value, replacer ?? restore, space);
+  return root[""];
 }
 
 function callSvix(webhook) {
   webhook.cancel = false;
-  const result = checkMembers(handler(webhook), SVIX_MEMBERS);
+  const result = checkMembers(handler(without(webhook, "env")), SVIX_MEMBERS);
   if (member(result, "cancel", "boolean")) return { cancel: true };
   return {
     method: member(result, "method", "string"),
@@ -73,7 +172,7 @@ function callHookdeck(webhook, query) {
   const path = webhook.path || "/";
   const parsedBefore = stringify(webhook.query);
   const request = { body: webhook.payload, headers: webhook.headers, path, query, parsed_query: webhook.query };
-  const result = checkMembers(hookdeckHandler(request, {}), HOOKDECK_MEMBERS);
+  const result = checkMembers(hookdeckHandler(request, without({}, "connection")), HOOKDECK_MEMBERS);
   const ifChanged = (value, before) => (value === before ? undefined : value);
   const parsed = member(result, "parsed_query", "object");
   const rebuilt = parsed && stringify(parsed) !== parsedBefore ? queryString(parsed) : undefined;
@@ -135,7 +234,7 @@ function headers(result) {
 }
 
 function encode(value) {
-  return typeof value === "string" ? { kind: "Text", text: value } : { kind: "Json", text: stringify(value) };
+  return typeof value === "string" ? { kind: "Text", text: value } : { kind: "Json", text: stringify(value), value };
 }
 
 // An undefined body usually comes from a missing field. It does not count as omitted, which would send the original.

@@ -7,6 +7,7 @@ mod hookdeck;
 #[cfg(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64")))]
 mod isolation;
 mod limits;
+mod other_runtimes;
 mod payloads;
 mod requests;
 mod turns;

@@ -35,12 +35,38 @@ async fn large_integers_stay_exact() {
     let sent = event.sent("w.payload.s = [w.payload.id, ...w.payload.n].map(n => typeof n).join()").await;
     assert_eq!(
         sent.request.body,
-        r#"{"s":"bigint,bigint,number,number","id":820982911946154508,"n":[-9007199254740993,9007199254740991,1e+21]}"#
+        r#"{"s":"bigint,bigint,number,number","id":820982911946154508,"n":[-9007199254740993,9007199254740991,1e21]}"#
     );
     assert_eq!(
         event.sent("w.payload = JSON.stringify([w.payload.id])").await.request.body,
         "[820982911946154508]"
     );
+}
+
+#[tokio::test]
+async fn untouched_numbers_keep_their_text() {
+    for number in ["0.1234567890123456789", "1.0", "10.50", "-0", "1E+3", "1e999", "1e-999", "-0.0000001"] {
+        let body = |set: u8| format!(r#"{{"é\"1.0":{number},"__proto__":[{number},1,0,true],"set":{set}}}"#);
+        assert_eq!(Event::json(body(0)).sent("w.payload.set = 1").await.request.body, body(1));
+    }
+}
+
+#[tokio::test]
+async fn copied_numbers_keep_their_text_and_new_ones_do_not_take_it() {
+    let event = Event::json(r#"{"a":1.0,"b":{"a":1,"c":2.0},"l":[3.0,0.1234567890123456789],"s":"4.0"}"#);
+    for (payload, expected) in [
+        (
+            "{...p, l: [...p.l], s: 4}",
+            r#"{"a":1.0,"b":{"a":1,"c":2.0},"l":[3.0,0.1234567890123456789],"s":4}"#,
+        ),
+        ("{moved: p.l[1], copy: {...p.b}}", r#"{"moved":0.1234567890123456789,"copy":{"a":1,"c":2.0}}"#),
+        ("{a: p.a + 1, version: 2, own: [3]}", r#"{"a":2,"version":2,"own":[3]}"#),
+        ("JSON.stringify(p.l)", "[3.0,0.1234567890123456789]"),
+        ("[typeof p.a, p.a === 1]", r#"["number",true]"#),
+    ] {
+        let sent = event.sent(&format!("const p = w.payload; w.payload = {payload}")).await;
+        assert_eq!(sent.request.body, expected);
+    }
 }
 
 #[tokio::test]
