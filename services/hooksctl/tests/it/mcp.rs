@@ -1,11 +1,12 @@
 //! `mcp`: cursors, permissions, limits and errors. `tests/e2e/mcp` tests it with the official clients.
 
+use std::io::Write as _;
 use std::process::Stdio;
 
 use hooks_testkit::http::{exchange, request};
 use hooks_testkit::process::{binary, run};
 use hooks_testkit::receiver::Receiver;
-use hooks_testkit::{port, until};
+use hooks_testkit::{port, sign, until};
 use serde_json::{Value, json};
 use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader, Lines};
 use tokio::process::{Child, ChildStdin, ChildStdout, Command};
@@ -13,7 +14,7 @@ use tokio::sync::Mutex;
 
 use crate::context::{ADMIN, TestContext};
 use crate::foreign_folder::Repository;
-use crate::support::{Relay, TIMEOUT, assert_says};
+use crate::support::{Relay, SECRET, TIMEOUT, assert_says};
 
 /// A client that speaks the protocol itself.
 struct Agent {
@@ -129,7 +130,9 @@ async fn bad_arguments_name_the_argument_and_the_server_continues() {
         ("list_events", json!({"source": ".."}), "source: must name a source"),
         ("list_events", json!({"source": "nosuch"}), "no source `nosuch`"),
         ("list_events", json!({"source": "demo", "limit": 101}), "limit: must be a number from 1 to 100"),
-        ("list_events", json!({"source": "demo", "before": "3"}), "before: invalid type"),
+        ("list_events", json!({"source": "demo", "before": "x"}), "before: invalid type"),
+        ("list_events", json!({"source": ""}), "source: "),
+        ("list_events", json!({"source": "demo", "other": ""}), "unknown field `other`"),
         ("list_events", json!({"source": "demo", "containing": "ada"}), "containing"),
         ("list_events", json!({"source": "demo", "where": "{"}), "where: "),
         ("get_event", json!({"event": "x".repeat(100_000)}), "event: "),
@@ -143,6 +146,47 @@ async fn bad_arguments_name_the_argument_and_the_server_continues() {
     let sources = agent.call("list_sources", json!({})).await;
     assert_eq!(sources["sources"], json!([{"name": "demo", "newest_sequence": 0}]));
     assert_eq!(agent.call("list_sources", json!({"prefix": "x"})).await["sources"], json!([]));
+}
+
+#[tokio::test]
+async fn placeholders_count_as_omitted_and_numbers_can_be_strings() {
+    let context = TestContext::start("").await;
+    store(&context.relay, 3).await;
+    let mut agent = Agent::as_admin(&context, &[]).await;
+    let (demo, event) = (json!({"source": "demo"}), json!({"event": "demo/1"}));
+    for (tool, habit, plain) in [
+        ("list_events", json!({"source": "demo", "where": "", "before": 0, "limit": "0"}), &demo),
+        ("list_events", json!({"source": "demo", "limit": "2"}), &json!({"source": "demo", "limit": 2})),
+        ("get_event", json!({"event": "demo/1", "pointer": "", "offset": "0", "raw": "false"}), &event),
+        ("list_deliveries", json!({"source": "", "subscription": "", "state": "", "limit": 0}), &json!({})),
+        ("explain_rejection", json!({"source": "demo", "id": 0}), &demo),
+        ("replay_event", json!({"event": "demo/1", "subscription": ""}), &event),
+    ] {
+        assert_eq!(agent.try_call(tool, habit).await, agent.try_call(tool, plain.clone()).await, "{tool}");
+    }
+    let wait = json!({"source": "demo", "where": "", "after": "0", "timeout_seconds": "0"});
+    assert_eq!(agent.call("wait_for_event", wait).await["event"]["event"], "demo/1");
+}
+
+#[tokio::test]
+async fn body_is_decoded_as_for_filters() {
+    let relay = Relay::start().await;
+    let mut gzip = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::fast());
+    gzip.write_all(b"name=Ren%E9").expect("compressed");
+    let body = gzip.finish().expect("compressed");
+    let signed = sign::standard_webhooks(SECRET, "one", sign::now(), &body);
+    let mut headers = vec![
+        ("Content-Type", "application/x-www-form-urlencoded; charset=latin1"),
+        ("Content-Encoding", "gzip"),
+    ];
+    headers.extend(sign::borrowed(&signed));
+    let post = request("POST", "/ingest/demo", &headers, &body);
+    assert_eq!(exchange(relay.ingest.address().await, &post).await.status, 202);
+    let mut agent = Agent::start(relay.env(), &[]).await;
+    let name = agent.call("get_event", json!({"event": "demo/1", "pointer": "/name"})).await;
+    assert_eq!((&name["untrusted"]["body"], &name["decoded"]), (&json!("\"René\""), &json!(true)));
+    let raw = agent.call("get_event", json!({"event": "demo/1", "raw": true})).await;
+    assert_eq!((&raw["encoding"], &raw["decoded"]), (&json!("base64"), &json!(false)));
 }
 
 #[tokio::test]

@@ -12,6 +12,8 @@ use serde_json::Value;
 
 /// A search travels in a URL, where it can grow threefold. Proxies accept 8 KiB by default.
 const MAX_SEARCH_BYTES: usize = 2048;
+/// The arguments for which 0 has no meaning. In others, such as `after`, it has one.
+const COUNTED_FROM_ONE: [&str; 3] = ["before", "limit", "id"];
 
 /// Arguments that do not match their schema.
 #[derive(Debug, thiserror::Error)]
@@ -21,6 +23,28 @@ pub struct InvalidArguments(serde_path_to_error::Error<serde_json::Error>);
 /// Reads the arguments of a request. The error names the argument.
 pub fn parse<T: DeserializeOwned>(arguments: Value) -> Result<T, InvalidArguments> {
     serde_path_to_error::deserialize(arguments).map_err(InvalidArguments)
+}
+
+/// Reads the arguments of a tool. Some models fill every optional argument with `""` or 0, and some clients send every
+/// value as a string.
+pub fn parse_leniently<T: DeserializeOwned + JsonSchema + 'static>(
+    mut arguments: JsonObject,
+) -> Result<T, InvalidArguments> {
+    let schema = Value::Object(input_schema::<T>());
+    arguments.retain(|name, value| {
+        let Some(property) = schema["properties"].get(name) else { return true };
+        if (property["type"] == "integer" || property["type"] == "boolean")
+            && let Some(parsed) = value.as_str().and_then(|text| text.parse::<Value>().ok())
+        {
+            *value = parsed;
+        }
+        let is_placeholder = value.as_str().is_some_and(|text| text.trim().is_empty())
+            || value.as_i64() == Some(0) && COUNTED_FROM_ONE.contains(&name.as_str());
+        let is_required =
+            schema["required"].as_array().is_some_and(|all| all.contains(&name.as_str().into()));
+        is_required || !is_placeholder
+    });
+    parse(Value::Object(arguments))
 }
 
 /// The JSON Schema of a struct of arguments, without lists of types and Rust's number formats, which some clients reject.

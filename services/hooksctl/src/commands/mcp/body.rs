@@ -3,6 +3,8 @@
 use crate::error::CommandError;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use bytes::Bytes;
+use hooks_filter::BodyFormat;
 use serde::Serialize;
 use serde_json::value::RawValue;
 use std::collections::HashMap;
@@ -29,6 +31,13 @@ pub struct Excerpt {
     pub encoding: Encoding,
     /// Where the next excerpt starts, in bytes. `None` at the end.
     pub next_offset: Option<usize>,
+}
+
+/// The body as filters see it. None if that changes nothing, or if it cannot be decompressed.
+pub fn decode(format: &BodyFormat, body: &Bytes) -> Option<Bytes> {
+    let plain = format.decompress(body).ok()?;
+    let decoded = format.json(&plain).unwrap_or_else(|| format.text(&plain));
+    (decoded != *body).then_some(decoded)
 }
 
 /// The excerpt that starts `offset` bytes into the body, or into the value that a JSON Pointer selects.

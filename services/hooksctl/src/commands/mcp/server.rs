@@ -84,7 +84,7 @@ impl ServerHandler for Server {
         let Some(tool) = self.tools.iter().find(|tool| tool.definition.name == call.name) else {
             return Err(ErrorData::invalid_params("unknown tool: tools/list has their names", None));
         };
-        let work = (tool.call)(&self.context, Value::Object(call.arguments.unwrap_or_default()));
+        let work = (tool.call)(&self.context, call.arguments.unwrap_or_default());
         let result = match self.run(&request, work).await {
             Ok(result) => CallToolResult::structured(result),
             Err(error) => CallToolResult::error(vec![ContentBlock::text(message(&error))]),

@@ -11,7 +11,7 @@ use anyhow::{Result, anyhow, ensure};
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use hooks_api::subscribe::EventQuery;
 use hooks_core::event::header;
-use hooks_filter::EventSearch;
+use hooks_filter::{BodyFormat, EventSearch};
 use rmcp::schemars::{self, JsonSchema};
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -63,7 +63,7 @@ async fn describe_source(endpoint: &Endpoint, name: String) -> Result<Value> {
 pub struct ListEvents {
     source: Source,
     r#where: Option<Search>,
-    /// Only events with a lower sequence.
+    /// Only events with a lower sequence. Omit it, or give 0, to start with the newest event.
     before: Option<Sequence>,
     limit: Option<Limit>,
 }
@@ -98,16 +98,19 @@ impl Tool for ListEvents {
     }
 }
 
-/// Returns an event with up to 16 KiB of its body, exactly as it was received. If `next_offset` is not null, call again
-/// with it as `offset`, or select a smaller part with `pointer`. explain_event has the headers.
+/// Returns an event with up to 16 KiB of its body, as filters see it: decompressed, in UTF-8, and a form as JSON. `decoded`
+/// says whether that has changed it. If `next_offset` is not null, call again with it as `offset`, or select a smaller part
+/// with `pointer`. explain_event has the headers.
 #[derive(Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct GetEvent {
     event: Event,
-    /// A JSON Pointer that selects one part of a JSON body, such as `/data/items/0`.
+    /// A JSON Pointer that selects one part of a JSON body or a form, such as `/data/items/0`.
     pointer: Option<String>,
     /// Where to start, in bytes of the body or of the selected part. Default: 0.
     offset: Option<usize>,
+    /// Return the bytes as they were received. Default: false.
+    raw: Option<bool>,
 }
 
 impl Tool for GetEvent {
@@ -115,7 +118,15 @@ impl Tool for GetEvent {
 
     async fn call(self, context: &Context) -> Result<Value> {
         let (endpoint, offset) = (context.global.subscribe()?, self.offset.unwrap_or(0));
-        fetch(&endpoint, &self.event.source, self.event.sequence, self.pointer, offset).await
+        fetch(
+            &endpoint,
+            &self.event.source,
+            self.event.sequence,
+            self.pointer,
+            offset,
+            self.raw == Some(true),
+        )
+        .await
     }
 }
 
@@ -125,14 +136,21 @@ async fn fetch(
     sequence: i64,
     pointer: Option<String>,
     offset: usize,
+    is_raw: bool,
 ) -> Result<Value> {
     let (message, _) = endpoint.event(source, sequence).await?;
     let body = endpoint.body(&message).await?;
+    let format = BodyFormat::from_headers(&message.headers);
     // Parsing a large body takes a while, which must not hold up other requests.
-    let excerpt =
-        tokio::task::spawn_blocking(move || body::excerpt(&body, pointer.as_deref(), offset)).await??;
+    let (excerpt, is_decoded) = tokio::task::spawn_blocking(move || {
+        let decoded = if is_raw { None } else { body::decode(&format, &body) };
+        let excerpt = body::excerpt(decoded.as_ref().unwrap_or(&body), pointer.as_deref(), offset);
+        excerpt.map(|excerpt| (excerpt, decoded.is_some()))
+    })
+    .await??;
     let content_type = header(&message.headers, "content-type").map(String::from_utf8_lossy);
     let mut event = serde_json::to_value(Summary::fetched(&message))?;
+    event["decoded"] = json!(is_decoded);
     event["encoding"] = json!(excerpt.encoding);
     event["next_offset"] = json!(excerpt.next_offset);
     event["untrusted"] = json!({"content_type": content_type.as_deref().map(short), "body": excerpt.content});
@@ -201,7 +219,7 @@ async fn wait(reader: &Reader<'_>, mut after: i64, deadline: Instant) -> Result<
 
 /// `None` if the event was erased since it was listed.
 async fn fetch_listed(reader: &Reader<'_>, sequence: i64) -> Result<Option<Value>> {
-    match fetch(reader.endpoint, reader.source, sequence, None, 0).await {
+    match fetch(reader.endpoint, reader.source, sequence, None, 0, false).await {
         Err(error) if is_erased(&error) => Ok(None),
         event => event.map(Some),
     }

@@ -7,7 +7,7 @@ mod replay;
 use super::{Context, arguments};
 use anyhow::Result;
 use futures_util::future::BoxFuture;
-use rmcp::model::ToolAnnotations;
+use rmcp::model::{JsonObject, ToolAnnotations};
 use rmcp::schemars::JsonSchema;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
@@ -25,7 +25,7 @@ trait Tool: DeserializeOwned + JsonSchema + Send + 'static {
 pub struct Entry {
     pub definition: rmcp::model::Tool,
     pub is_read_only: bool,
-    pub(super) call: fn(&Context, Value) -> BoxFuture<'_, Result<Value>>,
+    pub(super) call: fn(&Context, JsonObject) -> BoxFuture<'_, Result<Value>>,
 }
 
 pub fn all() -> Vec<Entry> {
@@ -50,9 +50,9 @@ fn entry<T: Tool>() -> Entry {
     Entry { definition, is_read_only: T::IS_READ_ONLY, call: call::<T> }
 }
 
-fn call<T: Tool>(context: &Context, arguments: Value) -> BoxFuture<'_, Result<Value>> {
+fn call<T: Tool>(context: &Context, arguments: JsonObject) -> BoxFuture<'_, Result<Value>> {
     Box::pin(async move {
-        let tool: T = arguments::parse(arguments)?;
+        let tool: T = arguments::parse_leniently(arguments)?;
         tool.call(context).await
     })
 }
