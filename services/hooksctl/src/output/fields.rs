@@ -37,6 +37,11 @@ pub fn warn_of_unknown_sources(sources: &[String]) {
     }
 }
 
+/// Prints the inspector's warnings about the object with this name.
+pub fn warn_about(name: &str, warnings: &[String]) {
+    warnings.iter().for_each(|warning| note(&printable(&format!("warning: {name}: {warning}"))));
+}
+
 /// Warns that readers of these sources get their credentials.
 pub fn warn_of_credential_in_body(sources: &[String]) {
     if let Some(warning) = hooks_api::accounts::credential_in_body_warning(sources) {

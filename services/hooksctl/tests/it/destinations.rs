@@ -95,6 +95,32 @@ async fn preview_shows_each_result_and_sends_nothing() {
 }
 
 #[tokio::test]
+async fn saving_warns_of_a_script_that_fails() {
+    let declared =
+        "  subscriptions:\n    a: {source: demo, url: 'http://127.0.0.1:9/', transform_file: a.js}\n";
+    let context = TestContext::start(declared).await;
+    let write = |name: &str| {
+        file(
+            &context.relay,
+            "a.js",
+            &format!("addHandler('transform', () => ({{body: process.env.{name}}}));"),
+        )
+    };
+    let warns = async |command: &[&str], event: &str| {
+        let warning = format!("the script fails for {event}");
+        assert_prints(&context.run(command).await, 0, &["warning: ", &warning, "--header"]);
+    };
+    let script = write("ONE");
+    warns(&["push", "apply", "--yes"], "a sample").await;
+    warns(&["push", "add", "demo", "http://127.0.0.1:9/", "-n", "b", "--transform", &script], "a sample")
+        .await;
+    context.relay.store("one", b"{}").await;
+    write("TWO");
+    warns(&["push", "apply", "--yes"], "demo/1").await;
+    warns(&["push", "update", "b", "--transform", &script], "demo/1").await;
+}
+
+#[tokio::test]
 async fn only_apply_needs_variables_and_files_and_its_plan_has_no_secret() {
     let certificate = Certificate::self_signed(&["localhost"]);
     let pem = certificate.pem();

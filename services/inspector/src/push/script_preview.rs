@@ -13,6 +13,7 @@ use hooks_outgoing::script::{self, Outcome};
 use hooks_outgoing::{Draft, Plan, Script};
 use serde_json::json;
 use std::time::{Duration, Instant};
+use time::OffsetDateTime;
 use url::Url;
 
 /// No event starts later than this. With [`TURN_WAIT`], the response comes before the handler's timeout of 30 seconds.
@@ -21,6 +22,10 @@ const TIME_BUDGET: Duration = Duration::from_secs(15);
 const TURN_WAIT: Duration = Duration::from_secs(5);
 /// Twenty bodies of this size keep the response near one megabyte.
 const MAX_SHOWN_BYTES: usize = 64 * 1024;
+/// Saving tries a script on this many events, so that it meets several types.
+const TRIAL_EVENTS: usize = 10;
+/// The response must not time out, because it can have the only copy of a new secret.
+const TRIAL_TIME: Duration = Duration::from_secs(8);
 
 /// Runs the request's script, or else the subscription's, on the newest events that match the subscription's filter.
 ///
@@ -42,9 +47,7 @@ pub async fn preview(
     let missing = || invalid("transform", "is required, because the subscription has no script");
     let script = request.transform.as_ref().or(settings.transform.as_ref()).ok_or_else(missing)?;
     context.state.scripts.check(script).await.map_err(OperatorError::from)?;
-    let filter = Filter::try_from(settings.r#where.as_ref().unwrap_or(&json!({})))
-        .map_err(|errors| Error::invalid(errors.to_string()))?;
-    let events = filter::newest_matching(context, &subscription.source, filter, last as usize).await?;
+    let events = newest(context, subscription, last as usize).await?;
     let mut preview = ScriptPreview::default();
     for event in events {
         let (result, logs) = run(context, subscription, script, &event).await?;
@@ -66,6 +69,79 @@ pub async fn preview(
     let erased = erased::among(&*context.connection().await?, &shown).await?;
     preview.events.retain(|event| !erased.contains(&(source.clone(), event.sequence)));
     Ok(preview)
+}
+
+/// Tries the script of a subscription that was just saved, if it has one. Never fails, because the change is done.
+pub async fn warnings(context: &RequestContext, subscription: &Subscription) -> Vec<String> {
+    let Some(script) = &subscription.settings.transform else { return Vec::new() };
+    match tokio::time::timeout(TRIAL_TIME, first_failure(context, subscription, script)).await {
+        Ok(Ok(failure)) => failure.into_iter().collect(),
+        _ => vec!["the script could not be tried on recent events; run `hooksctl push preview`".to_owned()],
+    }
+}
+
+async fn first_failure(
+    context: &RequestContext,
+    subscription: &Subscription,
+    script: &str,
+) -> Result<Option<String>, Error> {
+    let source = subscription.source.as_str();
+    let events = newest(context, subscription, TRIAL_EVENTS).await?;
+    if events.is_empty()
+        && let (ScriptResult::Error { message }, _) =
+            run(context, subscription, script, &sample(source)).await?
+    {
+        return Ok(Some(format!(
+            "the script fails for a sample event, which may lack the fields of real ones: {message}"
+        )));
+    }
+    for event in events {
+        let (ScriptResult::Error { message }, _) = run(context, subscription, script, &event).await? else {
+            continue;
+        };
+        // The message can quote an event that was erased meanwhile.
+        let db = context.connection().await?;
+        if erased::among(&db, &[(source, event.sequence)]).await?.is_empty() {
+            let sequence = event.sequence;
+            return Ok(Some(format!(
+                "the script fails for {source}/{sequence}, so such events are not sent: {message}"
+            )));
+        }
+    }
+    Ok(None)
+}
+
+/// Has the members that all alerts have, so that scripts for them pass.
+fn sample(source: &str) -> Event {
+    let (now, event_type) = (OffsetDateTime::now_utc(), "hooks.test");
+    let body = json!({"type": event_type, "text": "This is a test from hooks.", "at": Timestamp(now)});
+    Event {
+        source: source.to_owned(),
+        sequence: 0,
+        received_at: now,
+        event_id: hooks_core::ids::test_id(now),
+        provider_id: None,
+        event_type: Some(event_type.to_owned()),
+        provider_timestamp: None,
+        method: "POST".to_owned(),
+        target: format!("/ingest/{source}").into_bytes(),
+        headers: vec![(b"Content-Type".to_vec(), b"application/json".to_vec())],
+        exact: true,
+        remote_addr: None,
+        body: body.to_string().into(),
+        body_sha256: Vec::new(),
+    }
+}
+
+/// The newest events that match the subscription's filter.
+async fn newest(
+    context: &RequestContext,
+    subscription: &Subscription,
+    count: usize,
+) -> Result<Vec<Event>, Error> {
+    let filter = Filter::try_from(subscription.settings.r#where.as_ref().unwrap_or(&json!({})))
+        .map_err(|errors| Error::invalid(errors.to_string()))?;
+    filter::newest_matching(context, &subscription.source, filter, count).await
 }
 
 fn invalid(field: &str, message: &str) -> OperatorError {

@@ -175,7 +175,7 @@ pub async fn dry_run(
     changes: &Map<String, Value>,
 ) -> Result<UpdatedSubscription, OperatorError> {
     let changed = check(db, context, id, changes).await?;
-    Ok(UpdatedSubscription { subscription: show(db, id).await?, changed })
+    Ok(UpdatedSubscription { subscription: show(db, id).await?, changed, warnings: Vec::new() })
 }
 
 /// Runs all checks, and returns the names of the settings that would change.
@@ -258,7 +258,7 @@ pub async fn update(
         backlog::restart(db, id).await?;
     }
     notify_once(db, "!push").await;
-    Ok(UpdatedSubscription { subscription: show(db, id).await?, changed })
+    Ok(UpdatedSubscription { subscription: show(db, id).await?, changed, warnings: Vec::new() })
 }
 
 /// Rejects a signing scheme that needs the current secret in another format. Converting it would break receivers that

@@ -209,6 +209,11 @@ pub fn error_note(error: &Error) -> Markup {
     html! { p.note.bad role="alert" { (sentence(&error.to_string())) } }
 }
 
+/// The warnings about a change that was saved.
+pub fn saved_warnings(warnings: &[String]) -> Markup {
+    html! { @for warning in warnings { p.note.wait role="alert" { "Saved, but check this: " (prose(warning)) } } }
+}
+
 /// A message with a capital first letter and a full stop, as [`prose`].
 pub fn sentence(text: &str) -> Markup {
     let mut out = sentence_case(text);

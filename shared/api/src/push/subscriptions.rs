@@ -113,6 +113,9 @@ pub struct UpdatedSubscription {
     pub subscription: Subscription,
     /// The names of the settings that have changed, or that would change. Secrets are compared, too.
     pub changed: Vec<String>,
+    /// What to check, such as a script that fails for a recent event. Empty after a dry run.
+    #[serde(default)]
+    pub warnings: Vec<String>,
 }
 
 /// A push subscription with its signing secret.
@@ -122,6 +125,9 @@ pub struct SubscriptionWithSecret {
     pub subscription: Subscription,
     /// The signing secret. It cannot be retrieved later.
     pub signing_secret: String,
+    /// What to check in a new subscription, such as a script that fails for a recent event.
+    #[serde(default)]
+    pub warnings: Vec<String>,
 }
 
 /// The status of a push subscription.

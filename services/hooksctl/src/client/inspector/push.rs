@@ -62,7 +62,7 @@ impl Inspector {
         &self,
         id: &SubscriptionId,
         change: &SettingsChange,
-    ) -> Result<Subscription> {
+    ) -> Result<UpdatedSubscription> {
         self.patch(self.subscription_url(id, &[]), change, &about(id)).await
     }
 

@@ -6,7 +6,7 @@ use crate::client::Inspector;
 use crate::client::definition::is_published;
 use crate::error::{CommandError, Exit};
 use crate::output::confirm::confirm;
-use crate::output::fields::json_line;
+use crate::output::fields::{json_line, warn_about};
 use crate::output::{Colour, Paint, counted, done, labelled, line, note, printable};
 use anyhow::Result;
 use hooks_api::push::SubscriptionWithSecret;
@@ -205,7 +205,7 @@ async fn apply(global: &Global, inspector: &Inspector, step: &Step) -> Result<()
     match step {
         Step::Create { subscription } => create(global, inspector, &subscription.wanted).await,
         Step::Update { id, name, request, .. } => {
-            inspector.update_subscription(id, request).await?;
+            warn_about(name, &inspector.update_subscription(id, request).await?.warnings);
             done(&format!("changed {}", printable(name)));
             Ok(())
         }
@@ -224,8 +224,9 @@ async fn delete(inspector: &Inspector, id: &SubscriptionId) -> Result<()> {
 }
 
 async fn create(global: &Global, inspector: &Inspector, new: &NewSubscription) -> Result<()> {
-    let SubscriptionWithSecret { subscription, signing_secret } =
+    let SubscriptionWithSecret { subscription, signing_secret, warnings } =
         inspector.create_subscription(&new.clone().into()).await?;
+    warn_about(&subscription.settings.name, &warnings);
     let generated = new.secret.is_none().then_some(signing_secret);
     if global.json {
         let (created, name) = (subscription.id, subscription.settings.name);

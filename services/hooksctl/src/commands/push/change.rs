@@ -9,7 +9,7 @@ use crate::client::receiver::spelled_out;
 use crate::error::CommandError;
 use crate::output::confirm::confirm;
 use crate::output::delivery::filter_text;
-use crate::output::fields::json_line;
+use crate::output::fields::{json_line, warn_about};
 use crate::output::{counted, done, line, note, printable, quoted, step};
 use anyhow::{Context, Result};
 use hooks_api::SubscriptionId;
@@ -85,6 +85,7 @@ pub async fn add(global: &Global, args: AddArgs) -> Result<()> {
     };
     let inspector = global.inspector()?;
     let created = inspector.create_subscription(&request).await?;
+    warn_about(&created.subscription.settings.name, &created.warnings);
     if global.json {
         return json_line(&created);
     }
@@ -181,7 +182,9 @@ pub async fn update(global: &Global, args: UpdateArgs) -> Result<()> {
         args.removals.keep_others(&mut patch, inspector.subscription(&id).await?.settings.encrypted());
     }
     let changed = inspector.update_subscription(&id, &patch).await?;
-    show::print(global, &inspector, &changed).await
+    let printed = show::print(global, &inspector, &changed.subscription).await;
+    warn_about(&changed.subscription.settings.name, &changed.warnings);
+    printed
 }
 
 /// Pause a push subscription; its events stay pending

@@ -5,7 +5,7 @@ use crate::http::error::Error;
 use crate::http::{Created, Json, Members, NoContent, OptionalJson, Query, RequestContext, WithHeader};
 use crate::push::subscriptions;
 use crate::push::test_requests;
-use crate::push::{encrypted, secrets, settings_context};
+use crate::push::{encrypted, script_preview, secrets, settings_context};
 use crate::ui::phrases;
 use hooks_api::push::settings::{NewSubscription, Settings, sign_by_default};
 use hooks_api::push::{
@@ -186,7 +186,8 @@ pub async fn create(
 ) -> Result<Created<SubscriptionWithSecret>, Error> {
     let new = parse_new_subscription(&context, fields)?;
     let (subscription, secret) = make(&context, &new).await?;
-    Ok(Created(with_secret(&context, subscription, &secret)))
+    let warnings = script_preview::warnings(&context, &subscription).await;
+    Ok(Created(SubscriptionWithSecret { warnings, ..with_secret(&context, subscription, &secret) }))
 }
 
 fn with_secret(
@@ -197,6 +198,7 @@ fn with_secret(
     SubscriptionWithSecret {
         subscription: with_notes(context, subscription),
         signing_secret: secret.expose_secret().to_owned(),
+        warnings: Vec::new(),
     }
 }
 
@@ -234,10 +236,17 @@ async fn change_or_check(
     Settings::default().with(settings)?;
     let id = find(context).await?.id;
     let (db, editor) = (context.connection().await?, settings_context(context)?);
-    Ok(match query.dry_run {
+    let mut updated = match query.dry_run {
         true => subscriptions::dry_run(&db, &editor, &id, settings).await?,
         false => subscriptions::update(&db, &editor, &id, settings).await?,
-    })
+    };
+    // If each request held two connections, the pool could deadlock.
+    drop(db);
+    updated.subscription = with_notes(context, with_encrypted(context, updated.subscription).await?);
+    if !query.dry_run && updated.changed.iter().any(|name| name == "transform" || name == "where") {
+        updated.warnings = script_preview::warnings(context, &updated.subscription).await;
+    }
+    Ok(updated)
 }
 
 pub async fn update(
@@ -247,9 +256,7 @@ pub async fn update(
     if fields.is_empty() {
         return Err(Error::invalid("the body has no settings to update"));
     }
-    let UpdatedSubscription { subscription, changed } = change_or_check(&context, &fields, &query).await?;
-    let subscription = with_notes(&context, with_encrypted(&context, subscription).await?);
-    Ok(Json(UpdatedSubscription { subscription, changed }))
+    Ok(Json(change_or_check(&context, &fields, &query).await?))
 }
 
 /// Checks a reason and cuts it to 200 characters.

@@ -12,7 +12,7 @@ use crate::push::store;
 use crate::push::store::deliveries::DeliveryFilter;
 use crate::sources::series::{self, Aggregate};
 use crate::ui::fields::{button, copyable, filter_text};
-use crate::ui::layout::{detail_with, error_note, sentence};
+use crate::ui::layout::{detail, detail_with, error_note, saved_warnings, sentence};
 use crate::ui::links::SUBSCRIPTIONS;
 use crate::ui::period;
 use crate::ui::phrases::counted;
@@ -237,6 +237,13 @@ pub async fn change(context: RequestContext) -> Result<Response, Error> {
     let save =
         async { change_settings(&context, &settings_form::changes(&form, &subscription.settings)?).await };
     match save.await {
+        Ok(saved) if !saved.warnings.is_empty() => {
+            let content = html! {
+                (saved_warnings(&saved.warnings))
+                div.buttons { a.button href=(format!("/push/{}#settings", subscription.id)) { "Edit settings" } }
+            };
+            Ok(detail(&context, SUBSCRIPTIONS, &saved.subscription.settings.name, content))
+        }
         Ok(_) => Ok(Response::see(format!("/push/{}?done=changed#main", encode(context.param("id"))))),
         Err(error) if error.status() < 500 => {
             let page = view(&context, &subscription, Some(&form), Err(&error)).await?;

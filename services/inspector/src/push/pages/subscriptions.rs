@@ -8,12 +8,13 @@ use crate::push::api::subscriptions::{
     find, find_test, make, not_renewable, notes, parse_new_subscription, parse_reason,
     rotate as rotate_secret, visible,
 };
+use crate::push::script_preview;
 use crate::push::subscriptions;
 use crate::push::test_requests;
 use crate::ui::fields::{
     SIGNATURE_HINT, SIGNING, button, copyable, field, filter_field, read_filter, select,
 };
-use crate::ui::layout::{csrf, detail, error_note, finding, page_with, sentence};
+use crate::ui::layout::{csrf, detail, error_note, finding, page_with, saved_warnings, sentence};
 use crate::ui::links::SUBSCRIPTIONS;
 use crate::ui::phrases::status_text;
 use crate::ui::words::{Tone, took};
@@ -110,7 +111,10 @@ fn create_form(context: &RequestContext, given: &Pairs, error: Option<&Error>) -
 pub async fn create(context: RequestContext) -> Result<Response, Error> {
     let form = context.form()?;
     match try_create(&context, &form).await {
-        Ok((created, secret)) => Ok(secret_page(&context, &created, &secret)),
+        Ok((created, secret)) => {
+            let warnings = script_preview::warnings(&context, &created).await;
+            Ok(secret_page(&context, &created, &secret, &warnings))
+        }
         Err(error) if error.status() < 500 => {
             let again = detail(
                 &context,
@@ -140,9 +144,15 @@ async fn try_create(context: &RequestContext, form: &Pairs) -> Result<(Subscript
 }
 
 /// Shows a new signing secret, which is stored encrypted and never shown again.
-fn secret_page(context: &RequestContext, subscription: &Subscription, secret: &Secret) -> Response {
+fn secret_page(
+    context: &RequestContext,
+    subscription: &Subscription,
+    secret: &Secret,
+    warnings: &[String],
+) -> Response {
     let notes = notes(context, subscription);
     let content = html! {
+        (saved_warnings(warnings))
         div.card {
             h2 { "Signing secret" }
             p { "Copy it to the service that receives the events. It is shown only once." }
@@ -227,7 +237,7 @@ pub async fn show_test(context: RequestContext) -> Result<Response, Error> {
 pub async fn rotate(context: RequestContext) -> Result<Response, Error> {
     find(&context).await?;
     let (subscription, secret) = rotate_secret(&context, None, None).await?;
-    Ok(secret_page(&context, &subscription, &secret))
+    Ok(secret_page(&context, &subscription, &secret, &[]))
 }
 
 pub async fn delete(context: RequestContext) -> Result<Response, Error> {

@@ -8,7 +8,7 @@ use crate::http::{RequestContext, Response, encode};
 use crate::sources::api::sources::describe;
 use crate::sources::{managed, store};
 use crate::ui::fields::copyable;
-use crate::ui::layout::{detail, error_note, finding, sentence};
+use crate::ui::layout::{detail, error_note, finding, saved_warnings, sentence};
 use crate::ui::links::event_path;
 use crate::ui::words::{Tone, exact, prose};
 use hooks_api::sources::{ChangedSource, RejectedRequest, Source, SourceStatus};
@@ -91,7 +91,7 @@ pub async fn after_change(
         return Ok(Response::see(format!("{}&done={done}", baseline.link(&source))));
     }
     let messages = html! {
-        @for warning in &warnings { p.note.wait role="alert" { "Saved, but check this: " (prose(warning)) } }
+        (saved_warnings(&warnings))
         @if !applied { p.note.wait { "Saved. Not every service uses the change yet." } }
     };
     // No error may hide a generated secret. The page loads its result again by itself.
