@@ -1,5 +1,6 @@
 //! Push subscriptions, their status and their tests.
 
+use super::alerts::{AlertFormat, SYSTEM_SOURCE};
 use super::encrypted::EncryptedSetting;
 use super::settings::{Settings, StoredSettings};
 use super::{Lag, ResponseText};
@@ -91,6 +92,25 @@ impl Subscription {
         self.lag.events
     }
 
+    /// The format of its alerts. Unlike [`Settings::alert_format`], it does not need the script itself.
+    pub fn alert_format(&self) -> Option<AlertFormat> {
+        let has_script = self.encrypted_names.contains(&EncryptedSetting::Transform);
+        self.settings.alert_format(&self.source).filter(|_| !has_script)
+    }
+
+    /// Why alerts do not arrive here. No alert can report that, so the overview and `hooksctl doctor` do.
+    pub fn alert_problem(&self) -> Option<&str> {
+        match self.state {
+            _ if self.source != SYSTEM_SOURCE => None,
+            SubscriptionState::Paused => Some("the subscription is paused"),
+            SubscriptionState::Disabled => Some("the subscription is disabled"),
+            SubscriptionState::Active if self.failing_since.is_some() && self.open + self.failed > 0 => {
+                Some(self.last_error.as_deref().unwrap_or("no request succeeds"))
+            }
+            SubscriptionState::Active | SubscriptionState::Deleted => None,
+        }
+    }
+
     /// Whether it is idle because its filter has excluded all recent events.
     pub fn matches_nothing(&self) -> bool {
         self.state == SubscriptionState::Active && self.pending() == 0 && self.unmatched >= MIN_UNMATCHED
@@ -113,6 +133,9 @@ pub struct UpdatedSubscription {
     pub subscription: Subscription,
     /// The names of the settings that have changed, or that would change. Secrets are compared, too.
     pub changed: Vec<String>,
+    /// What to check, such as a script that fails for a recent event. Empty after a dry run.
+    #[serde(default)]
+    pub warnings: Vec<String>,
 }
 
 /// A push subscription with its signing secret.
@@ -122,6 +145,9 @@ pub struct SubscriptionWithSecret {
     pub subscription: Subscription,
     /// The signing secret. It cannot be retrieved later.
     pub signing_secret: String,
+    /// What to check in a new subscription, such as a script that fails for a recent event.
+    #[serde(default)]
+    pub warnings: Vec<String>,
 }
 
 /// The status of a push subscription.

@@ -9,10 +9,11 @@ use crate::client::receiver::spelled_out;
 use crate::error::CommandError;
 use crate::output::confirm::confirm;
 use crate::output::delivery::filter_text;
-use crate::output::fields::json_line;
+use crate::output::fields::{json_line, warn_about};
 use crate::output::{counted, done, line, note, printable, quoted, step};
 use anyhow::{Context, Result};
 use hooks_api::SubscriptionId;
+use hooks_api::push::alerts::AlertFormat;
 use hooks_api::push::settings::Start;
 use hooks_api::push::{
     CreateSubscriptionRequest, FilterPreviewQuery, PauseRequest, RotateSecretRequest, SettingsChange,
@@ -85,6 +86,7 @@ pub async fn add(global: &Global, args: AddArgs) -> Result<()> {
     };
     let inspector = global.inspector()?;
     let created = inspector.create_subscription(&request).await?;
+    warn_about(&created.subscription.settings.name, &created.warnings);
     if global.json {
         return json_line(&created);
     }
@@ -97,6 +99,18 @@ pub async fn add(global: &Global, args: AddArgs) -> Result<()> {
     };
     let events = if filter.is_none() { events } else { format!("{events} that match the filter") };
     done(&format!("{events} go to {}", printable(&subscription.settings.url)));
+    match subscription.alert_format() {
+        Some(AlertFormat::Json) if subscription.settings.format == AlertFormat::Auto => {
+            let name = printable(&subscription.settings.name);
+            note("Alerts are sent as JSON, because the URL is not that of a known chat service.");
+            note(&step(
+                "For a self-hosted chat",
+                &format!("hooksctl push update {} --format slack", quoted(&name)),
+            ));
+        }
+        Some(format) => note(&format!("Alerts are sent in the {} format.", format.title())),
+        None => {}
+    }
     if let Some(filter) = filter {
         report_matches(&inspector, &source, &filter).await;
     }
@@ -185,7 +199,9 @@ pub async fn update(global: &Global, args: UpdateArgs) -> Result<()> {
         args.removals.keep_others(&mut patch, inspector.subscription(&id).await?.settings.encrypted());
     }
     let changed = inspector.update_subscription(&id, &patch).await?;
-    show::print(global, &inspector, &changed).await
+    let printed = show::print(global, &inspector, &changed.subscription).await;
+    warn_about(&changed.subscription.settings.name, &changed.warnings);
+    printed
 }
 
 /// Pause a push subscription; its events stay pending

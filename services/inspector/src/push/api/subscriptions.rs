@@ -5,8 +5,9 @@ use crate::http::error::Error;
 use crate::http::{Created, Json, Members, NoContent, OptionalJson, Query, RequestContext, WithHeader};
 use crate::push::subscriptions;
 use crate::push::test_requests;
-use crate::push::{encrypted, secrets, settings_context};
+use crate::push::{encrypted, script_preview, secrets, settings_context};
 use crate::ui::phrases;
+use hooks_api::push::alerts::AlertFormat;
 use hooks_api::push::settings::{NewSubscription, Settings, sign_by_default};
 use hooks_api::push::{
     PauseRequest, RotateSecretRequest, Subscription, SubscriptionQuery, SubscriptionWithSecret, TestResult,
@@ -123,6 +124,8 @@ pub fn shown_url(url: &str) -> String {
 /// Hides the path and query of the URL from everybody but administrators.
 fn as_seen(context: &RequestContext, mut subscription: Subscription) -> Subscription {
     if !context.caller.is_admin() {
+        // The origin is not enough to detect it.
+        subscription.settings.format = subscription.alert_format().unwrap_or_default();
         subscription.settings.url = origin(&subscription.settings.url);
     }
     subscription
@@ -186,7 +189,8 @@ pub async fn create(
 ) -> Result<Created<SubscriptionWithSecret>, Error> {
     let new = parse_new_subscription(&context, fields)?;
     let (subscription, secret) = make(&context, &new).await?;
-    Ok(Created(with_secret(&context, subscription, &secret)))
+    let warnings = script_preview::warnings(&context, &subscription).await;
+    Ok(Created(SubscriptionWithSecret { warnings, ..with_secret(&context, subscription, &secret) }))
 }
 
 fn with_secret(
@@ -197,6 +201,7 @@ fn with_secret(
     SubscriptionWithSecret {
         subscription: with_notes(context, subscription),
         signing_secret: secret.expose_secret().to_owned(),
+        warnings: Vec::new(),
     }
 }
 
@@ -234,10 +239,17 @@ async fn change_or_check(
     Settings::default().with(settings)?;
     let id = find(context).await?.id;
     let (db, editor) = (context.connection().await?, settings_context(context)?);
-    Ok(match query.dry_run {
+    let mut updated = match query.dry_run {
         true => subscriptions::dry_run(&db, &editor, &id, settings).await?,
         false => subscriptions::update(&db, &editor, &id, settings).await?,
-    })
+    };
+    // If each request held two connections, the pool could deadlock.
+    drop(db);
+    updated.subscription = with_notes(context, with_encrypted(context, updated.subscription).await?);
+    if !query.dry_run && updated.changed.iter().any(|name| name == "transform" || name == "where") {
+        updated.warnings = script_preview::warnings(context, &updated.subscription).await;
+    }
+    Ok(updated)
 }
 
 pub async fn update(
@@ -247,9 +259,7 @@ pub async fn update(
     if fields.is_empty() {
         return Err(Error::invalid("the body has no settings to update"));
     }
-    let UpdatedSubscription { subscription, changed } = change_or_check(&context, &fields, &query).await?;
-    let subscription = with_notes(&context, with_encrypted(&context, subscription).await?);
-    Ok(Json(UpdatedSubscription { subscription, changed }))
+    Ok(Json(change_or_check(&context, &fields, &query).await?))
 }
 
 /// Checks a reason and cuts it to 200 characters.
@@ -327,6 +337,8 @@ pub async fn test(context: RequestContext) -> Result<WithHeader<NoContent>, Erro
 
 const UNSIGNED_TEST: &str =
     "A test does not have the provider's signature, so a handler that checks that signature will reject it.";
+const UNCONFIRMED_TEST: &str = "Teams responds before it runs the workflow, so check that the message has appeared. \
+    If not, the workflow's run history says why.";
 
 /// The test that the path names.
 pub async fn find_test(context: &RequestContext, subscription: &Subscription) -> Result<TestResult, Error> {
@@ -341,7 +353,8 @@ pub async fn find_test(context: &RequestContext, subscription: &Subscription) ->
     let note = scheme
         .filter(|_| !context.state.is_published(&subscription.source))
         .map(|_| UNSIGNED_TEST.to_owned());
-    Ok(TestResult { test, note })
+    let is_unconfirmed = test.status == Some(202) && subscription.alert_format() == Some(AlertFormat::Teams);
+    Ok(TestResult { test, note: note.or_else(|| is_unconfirmed.then(|| UNCONFIRMED_TEST.to_owned())) })
 }
 
 pub async fn show_test(context: RequestContext) -> Result<Json<TestResult>, Error> {

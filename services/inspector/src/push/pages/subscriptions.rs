@@ -1,25 +1,27 @@
 //! Push subscriptions: the list, creating one, and actions on one.
 
-use super::destination;
 use super::status::StatusList;
+use super::{alerts, destination};
 use crate::http::error::Error;
 use crate::http::{Pairs, RequestContext, Response, encode};
 use crate::push::api::subscriptions::{
     find, find_test, make, not_renewable, notes, parse_new_subscription, parse_reason,
     rotate as rotate_secret, visible,
 };
+use crate::push::script_preview;
 use crate::push::subscriptions;
 use crate::push::test_requests;
 use crate::ui::fields::{
     SIGNATURE_HINT, SIGNING, button, copyable, field, filter_field, read_filter, select,
 };
-use crate::ui::layout::{csrf, detail, error_note, finding, page_with, sentence};
+use crate::ui::layout::{csrf, detail, error_note, finding, page_with, saved_warnings, sentence};
 use crate::ui::links::SUBSCRIPTIONS;
 use crate::ui::phrases::status_text;
 use crate::ui::words::{Tone, took};
 use hooks_api::push::{Subscription, TestResult, TestState};
 use hooks_core::ExposeSecret as _;
 use hooks_core::Secret;
+use hooks_core::config::SYSTEM_SOURCE;
 use maud::{Markup, html};
 use serde_json::Value;
 
@@ -34,6 +36,9 @@ pub async fn list(context: RequestContext) -> Result<Response, Error> {
             "New subscription",
             create_form(&context, &context.query.only(&PREFILLED), None),
         ));
+    }
+    if context.caller.is_admin() && context.query.raw("alerts").is_some() {
+        return Ok(alerts::page(&context, &Pairs::default(), None));
     }
     let source = context.query.text("source")?;
     let statuses = StatusList::load(&context, visible(&context, source.as_deref()).await?).await?;
@@ -88,6 +93,7 @@ fn create_form(context: &RequestContext, given: &Pairs, error: Option<&Error>) -
                         autocomplete="off";
                 },
             ))
+            @if value("source") == SYSTEM_SOURCE { (alerts::format_field(value("format"))) }
             (filter_field(value("where")))
             (select("start", "Start with", "", &starts, value("start")))
             (select(
@@ -109,8 +115,14 @@ fn create_form(context: &RequestContext, given: &Pairs, error: Option<&Error>) -
 
 pub async fn create(context: RequestContext) -> Result<Response, Error> {
     let form = context.form()?;
+    if context.query.raw("alerts").is_some() {
+        return alerts::create(&context, &form).await;
+    }
     match try_create(&context, &form).await {
-        Ok((created, secret)) => Ok(secret_page(&context, &created, &secret)),
+        Ok((created, secret)) => {
+            let warnings = script_preview::warnings(&context, &created).await;
+            Ok(secret_page(&context, &created, &secret, &warnings))
+        }
         Err(error) if error.status() < 500 => {
             let again = detail(
                 &context,
@@ -127,7 +139,7 @@ pub async fn create(context: RequestContext) -> Result<Response, Error> {
 async fn try_create(context: &RequestContext, form: &Pairs) -> Result<(Subscription, Secret), Error> {
     let mut fields = destination::changes(form, &Pairs::default())?;
     fields.insert("preserve_path".to_owned(), form.flag("preserve_path").into());
-    for name in ["source", "url", "name", "start", "signing"] {
+    for name in ["source", "url", "name", "start", "signing", "format"] {
         if let Some(value) = form.get(name).filter(|value| !value.is_empty()) {
             fields.insert(name.to_owned(), Value::from(value));
         }
@@ -140,9 +152,15 @@ async fn try_create(context: &RequestContext, form: &Pairs) -> Result<(Subscript
 }
 
 /// Shows a new signing secret, which is stored encrypted and never shown again.
-fn secret_page(context: &RequestContext, subscription: &Subscription, secret: &Secret) -> Response {
+fn secret_page(
+    context: &RequestContext,
+    subscription: &Subscription,
+    secret: &Secret,
+    warnings: &[String],
+) -> Response {
     let notes = notes(context, subscription);
     let content = html! {
+        (saved_warnings(warnings))
         div.card {
             h2 { "Signing secret" }
             p { "Copy it to the service that receives the events. It is shown only once." }
@@ -230,7 +248,7 @@ pub async fn show_test(context: RequestContext) -> Result<Response, Error> {
 pub async fn rotate(context: RequestContext) -> Result<Response, Error> {
     find(&context).await?;
     let (subscription, secret) = rotate_secret(&context, None, None).await?;
-    Ok(secret_page(&context, &subscription, &secret))
+    Ok(secret_page(&context, &subscription, &secret, &[]))
 }
 
 pub async fn delete(context: RequestContext) -> Result<Response, Error> {
