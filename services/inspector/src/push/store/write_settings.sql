@@ -5,8 +5,7 @@
 update hooks_relay.push_subscriptions s
 set (name, url, filter, signing, resign, max_in_flight, rate, ordered, on_failure, preserve_method, forward_credentials,
     keep_proxy_headers, record_response, retry, preserve_path, success_statuses,
-    encrypted_settings, encrypted_names,
-    format, previous_secret, previous_secret_until, updated_at) = (
+    encrypted_settings, encrypted_names, format, previous_secret, previous_secret_until, updated_at) = (
         select n.name, n.url, nullif($2::jsonb -> 'where', 'null'),
             n.signing, n.resign, n.max_in_flight, n.rate, n.ordered, n.on_failure, n.preserve_method,
             n.forward_credentials, n.keep_proxy_headers, n.record_response, n.retry, n.preserve_path,
