@@ -88,7 +88,7 @@ Id         dlv_ID",
     let receiver = Receiver::start_on(([127, 0, 0, 1], free).into()).await;
     receiver.respond_in_turn("/webhooks", [Script::status(503).body("later"), Script::status(200)]);
     let retry = ["deliveries", "retry", "demo/1"];
-    let refused = "✕ demo/1 → shop    503 Service Unavailable\nNext attempt in N s (attempt 3 of 3).";
+    let refused = "✕ demo/1 → shop    503 Service Unavailable\nNext attempt in N s (attempt 2 of 3).";
     assert_shows(context.ctl(&retry), 1, refused).await;
     assert_shows(context.ctl(&retry), 0, "✓ demo/1 → shop    200 OK, N ms").await;
     assert_shows(

@@ -154,6 +154,7 @@ impl SourceChange {
     /// # Errors
     /// Names a member that is unknown or has the wrong type, without its value.
     pub fn parse(mut members: Map<String, Value>) -> Result<Self, FieldError> {
+        check_names(&members, &["secret"], SourceSettings::NAMES)?;
         let secret = if members.contains_key("recover") { optional(&mut members, "secret")? } else { None };
         Ok(Self { secret, settings: SourceSettings::parse(members)? })
     }

@@ -256,7 +256,7 @@ pub async fn try_filter(context: RequestContext) -> Result<Response, Error> {
         Ok(filter) => {
             let preview = filter::preview(&context, &subscription.source, filter, DEFAULT_EVENTS).await?;
             // The button beside the status sends no settings.
-            let sent = form.raw("where").map(|_| &form);
+            let sent = form.raw("where").or(form.raw("url")).map(|_| &form);
             view(&context, &subscription, sent, Ok(Some(preview))).await
         }
         Err(errors) => {
