@@ -43,13 +43,12 @@ impl HttpFetch {
             None => self.0.get(&request.url),
             Some(body) => self.0.post(&request.url).header("content-type", "application/json").body(body),
         };
-        // The URL can contain a token, so errors must not include it.
-        let mut response = started.send().await.map_err(reqwest::Error::without_url)?;
+        let mut response = started.send().await.map_err(describe)?;
         if !response.status().is_success() {
             return Err(format!("the provider responded with {}", response.status()).into());
         }
         let mut body = Vec::new();
-        while let Some(piece) = response.chunk().await.map_err(reqwest::Error::without_url)? {
+        while let Some(piece) = response.chunk().await.map_err(describe)? {
             if body.len() + piece.len() > MAX_RESPONSE_BYTES {
                 return Err(format!("the response is longer than {MAX_RESPONSE_BYTES} bytes").into());
             }
@@ -57,6 +56,12 @@ impl HttpFetch {
         }
         Ok(body)
     }
+}
+
+/// Names the host and the cause. The rest of the URL can contain a token.
+pub(crate) fn describe(error: reqwest::Error) -> String {
+    let url = error.url().cloned();
+    hooks_http1::failed_request(&error.without_url(), url.as_ref())
 }
 
 impl Fetch for HttpFetch {

@@ -21,18 +21,18 @@ pub fn read(path: impl AsRef<Path>) -> io::Result<Secret> {
 /// # Errors
 /// As [`read`].
 pub fn read_from(stream: impl Read) -> io::Result<Secret> {
-    let mut text = Zeroizing::new(String::new());
-    if stream.take(MAX_BYTES + 1).read_to_string(&mut text)? as u64 > MAX_BYTES {
-        return Err(io::Error::new(io::ErrorKind::InvalidData, "it is larger than 1 MiB"));
+    let invalid = |problem: &str| io::Error::new(io::ErrorKind::InvalidData, format!("it {problem}"));
+    let mut bytes = Zeroizing::new(Vec::new());
+    if stream.take(MAX_BYTES + 1).read_to_end(&mut bytes)? as u64 > MAX_BYTES {
+        return Err(invalid("is larger than 1 MiB"));
     }
+    let text = std::str::from_utf8(&bytes)
+        .map_err(|_| invalid(hooks_http1::other_format(&bytes).unwrap_or("is not valid UTF-8 text")))?;
     // No secret has one, but `/proc/self/environ` does, with which a stranger's file would get HOOKS_TOKEN.
     if text.contains('\0') {
-        return Err(io::Error::new(
-            io::ErrorKind::InvalidData,
-            "it contains a NUL byte, so it is not a text",
-        ));
+        return Err(invalid("contains a NUL byte, so it is not a text"));
     }
-    Ok(Secret::from(trim(&text)))
+    Ok(Secret::from(trim(text)))
 }
 
 fn trim(text: &str) -> &str {

@@ -1,27 +1,56 @@
 //! A certificate verifier that can accept certificates which standard verification rejects.
 
-use rustls::client::WebPkiServerVerifier;
+use crate::stream::provider;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
-use rustls::crypto::{CryptoProvider, verify_tls12_signature, verify_tls13_signature};
+use rustls::client::{verify_server_cert_signed_by_trust_anchor, verify_server_name};
+use rustls::crypto::{
+    WebPkiSupportedAlgorithms, verify_tls12_signature, verify_tls13_signature,
+    verify_tls13_signature_with_raw_key,
+};
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
-use rustls::{DigitallySignedStruct, Error, SignatureScheme};
-use std::fmt;
-use std::sync::Arc;
+use rustls::server::ParsedCertificate;
+use rustls::{CertificateError, DigitallySignedStruct, Error, RootCertStore, SignatureScheme};
+use x509_cert::der::{self, Decode as _, Encode as _, EncodeValue as _};
+use x509_cert::{Certificate, TbsCertificate};
 
-/// Decides whether to accept a certificate despite this verification error.
-pub type Accepts = Box<dyn Fn(&CertificateDer<'_>, &Error) -> bool + Send + Sync>;
-
-/// The server must still prove that it has the certificate's key.
-pub struct Lenient {
-    /// None accepts every certificate.
-    pub ordinary: Option<(Arc<WebPkiServerVerifier>, Accepts)>,
-    /// Checks the signatures of the handshake.
-    pub provider: Arc<CryptoProvider>,
+/// What to check in a certificate that is listed, or signed by a trusted authority.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Checks {
+    /// The dates.
+    Dates,
+    /// The dates and the server's name.
+    DatesAndName,
+    /// The same, but nothing in a listed certificate.
+    UnlessListed,
 }
 
-impl fmt::Debug for Lenient {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Lenient").field("accepts_all", &self.ordinary.is_none()).finish_non_exhaustive()
+/// The certificates to accept.
+#[derive(Debug)]
+pub struct Trusted {
+    /// What these have signed is accepted.
+    pub authorities: RootCertStore,
+    /// A server that presents one of these, byte for byte, needs no chain.
+    pub listed: Vec<CertificateDer<'static>>,
+    /// Applies in both cases.
+    pub checks: Checks,
+}
+
+/// Whatever it accepts, the server must prove that it has the certificate's key (ADR 34).
+#[derive(Debug)]
+pub struct Lenient {
+    trusted: Option<Trusted>,
+    algorithms: WebPkiSupportedAlgorithms,
+}
+
+impl Lenient {
+    /// Accepts only these certificates.
+    pub fn trusting(trusted: Trusted) -> Self {
+        Self { trusted: Some(trusted), algorithms: provider().signature_verification_algorithms }
+    }
+
+    /// Accepts every certificate, so it does not authenticate the server.
+    pub fn accepting_all() -> Self {
+        Self { trusted: None, algorithms: provider().signature_verification_algorithms }
     }
 }
 
@@ -31,14 +60,29 @@ impl ServerCertVerifier for Lenient {
         end_entity: &CertificateDer<'_>,
         intermediates: &[CertificateDer<'_>],
         name: &ServerName<'_>,
-        ocsp: &[u8],
+        _ocsp: &[u8],
         now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
-        let Some((ordinary, accepts)) = &self.ordinary else { return Ok(ServerCertVerified::assertion()) };
-        match ordinary.verify_server_cert(end_entity, intermediates, name, ocsp, now) {
-            Err(error) if accepts(end_entity, &error) => Ok(ServerCertVerified::assertion()),
-            verdict => verdict,
+        let Some(Trusted { authorities, listed, checks }) = &self.trusted else {
+            return Ok(ServerCertVerified::assertion());
+        };
+        let parsed = || ParsedCertificate::try_from(end_entity);
+        match (listed.iter().any(|known| known == end_entity), checks) {
+            (true, Checks::UnlessListed) => return Ok(ServerCertVerified::assertion()),
+            (true, _) => check_dates(end_entity, now)?,
+            // This also checks the dates.
+            (false, _) => verify_server_cert_signed_by_trust_anchor(
+                &parsed()?,
+                authorities,
+                intermediates,
+                now,
+                self.algorithms.all,
+            )?,
         }
+        if *checks != Checks::Dates {
+            verify_server_name(&parsed()?, name)?;
+        }
+        Ok(ServerCertVerified::assertion())
     }
 
     fn verify_tls12_signature(
@@ -47,8 +91,23 @@ impl ServerCertVerifier for Lenient {
         certificate: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        let algorithms = &self.provider.signature_verification_algorithms;
-        verify_tls12_signature(message, certificate, signature, algorithms)
+        if ParsedCertificate::try_from(certificate).is_ok() {
+            return verify_tls12_signature(message, certificate, signature, &self.algorithms);
+        }
+        // For TLS 1.2, rustls has no function that takes a bare key. These are its steps for a certificate.
+        let key = content(certificate)?.subject_public_key_info;
+        let key_bytes = key.subject_public_key.as_bytes().ok_or(CertificateError::BadEncoding)?;
+        let mut key_type = Vec::new();
+        key.algorithm.encode_value(&mut key_type).map_err(bad_encoding)?;
+        let of_scheme = self.algorithms.mapping.iter().filter(|(scheme, _)| *scheme == signature.scheme);
+        let algorithm = of_scheme
+            .flat_map(|(_, algorithms)| algorithms.iter())
+            .find(|algorithm| *algorithm.public_key_alg_id() == *key_type)
+            .ok_or(CertificateError::BadSignature)?;
+        algorithm
+            .verify_signature(key_bytes, message, signature.signature())
+            .map_err(|_| CertificateError::BadSignature)?;
+        Ok(HandshakeSignatureValid::assertion())
     }
 
     fn verify_tls13_signature(
@@ -57,11 +116,34 @@ impl ServerCertVerifier for Lenient {
         certificate: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        let algorithms = &self.provider.signature_verification_algorithms;
-        verify_tls13_signature(message, certificate, signature, algorithms)
+        if ParsedCertificate::try_from(certificate).is_ok() {
+            return verify_tls13_signature(message, certificate, signature, &self.algorithms);
+        }
+        let key = content(certificate)?.subject_public_key_info.to_der().map_err(bad_encoding)?;
+        verify_tls13_signature_with_raw_key(message, &key.into(), signature, &self.algorithms)
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.provider.signature_verification_algorithms.supported_schemes()
+        self.algorithms.supported_schemes()
     }
+}
+
+/// Also reads what rustls cannot, such as the version 1 certificates of `openssl x509 -req`.
+fn content(certificate: &CertificateDer<'_>) -> Result<TbsCertificate, CertificateError> {
+    Ok(Certificate::from_der(certificate).map_err(bad_encoding)?.tbs_certificate)
+}
+
+fn bad_encoding(_: der::Error) -> CertificateError {
+    CertificateError::BadEncoding
+}
+
+fn check_dates(certificate: &CertificateDer<'_>, now: UnixTime) -> Result<(), CertificateError> {
+    let validity = content(certificate)?.validity;
+    if now.as_secs() < validity.not_before.to_unix_duration().as_secs() {
+        return Err(CertificateError::NotValidYet);
+    }
+    if now.as_secs() > validity.not_after.to_unix_duration().as_secs() {
+        return Err(CertificateError::Expired);
+    }
+    Ok(())
 }

@@ -42,6 +42,7 @@ pub mod lenient;
 mod pem;
 mod pool;
 pub mod proxied;
+mod renegotiation;
 mod request;
 mod response;
 mod stream;
@@ -49,12 +50,15 @@ mod tls_error;
 
 pub use connect::{ConnectError, Connector, InvalidUrl, Proxy, Route, TlsClient};
 pub use hop::{HOPS, forwarded_headers, hops};
-pub use pem::{Pem, PemError, PemField, certificate_expiry};
+pub use pem::{Pem, PemError, PemField, certificate_expiry, other_format};
 pub use pool::Connection;
 pub use request::{Request, request_target};
 pub use response::{Head, Response, send};
 pub use stream::{Io, Stream, tls};
-pub use tls_error::{certificate_problem, client_certificate_problem, is_untrusted};
+pub use tls_error::{
+    client_certificate_problem, failed_request, is_certificate_rejected, is_untrusted, root_cause,
+    rustls_error, tls_problem,
+};
 
 /// Name and value of a header, as received.
 pub type Header = (Vec<u8>, Vec<u8>);

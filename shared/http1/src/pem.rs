@@ -1,9 +1,8 @@
 //! TLS clients with their own certificate authorities and client certificate.
 
-use crate::lenient::{Accepts, Lenient};
+use crate::lenient::{Checks, Lenient, Trusted};
 use crate::stream::{builder, connector, machine_roots, provider};
 use rustls::RootCertStore;
-use rustls::client::WebPkiServerVerifier;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::sign::{CertifiedKey, SingleCertAndKey};
@@ -45,6 +44,9 @@ pub enum PemError {
     /// The field has no certificate, or one that does not parse.
     #[error("is not a certificate in PEM format; it must begin with -----BEGIN CERTIFICATE-----")]
     InvalidCertificate(PemField),
+    /// The field has a format that [`other_format`] knows.
+    #[error("{1}")]
+    OtherFormat(PemField, &'static str),
     /// A field that is not secret contains a private key.
     #[error("contains a private key; remove it, and keep only the certificates")]
     MisplacedKey(PemField),
@@ -77,7 +79,9 @@ impl PemError {
     /// The field that must change.
     pub fn field(&self) -> PemField {
         match self {
-            Self::InvalidCertificate(field) | Self::MisplacedKey(field) => *field,
+            Self::InvalidCertificate(field) | Self::OtherFormat(field, _) | Self::MisplacedKey(field) => {
+                *field
+            }
             Self::MissingCertificate | Self::Library(_) => PemField::Cert,
             Self::MissingKey
             | Self::InvalidKey
@@ -155,18 +159,60 @@ pub fn certificate_expiry(pem: &str) -> Option<OffsetDateTime> {
 /// Returns at least one certificate.
 fn certificates(pem: &str, field: PemField) -> Result<Vec<CertificateDer<'static>>, PemError> {
     let all: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(pem.as_bytes()).collect();
-    all.ok().filter(|all| !all.is_empty()).ok_or(PemError::InvalidCertificate(field))
+    all.ok()
+        .filter(|all| !all.is_empty())
+        .ok_or_else(|| with_format(PemError::InvalidCertificate(field), pem))
+}
+
+fn with_format(error: PemError, text: &str) -> PemError {
+    let field = error.field();
+    other_format(text.as_bytes()).map_or(error, |format| PemError::OtherFormat(field, format))
+}
+
+/// For a certificate or key that cannot be read: its format and the conversion, as a phrase that begins with "is".
+pub fn other_format(file: &[u8]) -> Option<&'static str> {
+    let has = |label: &str| file.windows(label.len()).any(|part| part == label.as_bytes());
+    // The binary formats are ASN.1 sequences, and differ in their first member.
+    let first_member = match file {
+        [0x30, 0x82, _, _, rest @ ..] | [0x30, 0x81, _, rest @ ..] | [0x30, _, rest @ ..] => rest,
+        _ => &[],
+    };
+    Some(match first_member {
+        [2, 1, 3, ..] => {
+            "is in PKCS #12 format; convert it with `openssl pkcs12 -nodes -in FILE -out new.pem`"
+        }
+        [2, 1, 0 | 1, ..] => {
+            "is a key in DER format; convert it with `openssl pkey -inform der -in FILE -out new.pem`"
+        }
+        [0x30, 0x81 | 0x82, ..] => {
+            "is in DER format; convert it with `openssl x509 -inform der -in FILE -out new.pem`"
+        }
+        [6, 9, ..] => {
+            "is in PKCS #7 format; convert it with `openssl pkcs7 -print_certs -inform der -in FILE -out new.pem`"
+        }
+        _ if has("BEGIN PKCS7") => {
+            "is in PKCS #7 format; convert it with `openssl pkcs7 -print_certs -in FILE -out new.pem`"
+        }
+        _ if has("BEGIN TRUSTED CERTIFICATE") => {
+            "is in OpenSSL's own format; convert it with `openssl x509 -in FILE -out new.pem`"
+        }
+        _ if has("CERTIFICATE REQUEST-----") => {
+            "is a signing request; use the certificate that was issued for it"
+        }
+        _ if file.starts_with(&[0xfe, 0xed, 0xfe, 0xed]) => {
+            "is a Java keystore; convert it with `keytool -importkeystore -srckeystore FILE -destkeystore new.p12` \
+             and `openssl pkcs12 -nodes -in new.p12 -out new.pem`"
+        }
+        _ => return None,
+    })
 }
 
 fn verifier(ca: &str, mut roots: RootCertStore) -> Result<Lenient, PemError> {
-    let invalid = PemError::InvalidCertificate(PemField::Ca);
     let listed = certificates(ca, PemField::Ca)?;
     if let (0, _) = roots.add_parsable_certificates(listed.iter().cloned()) {
-        return Err(invalid);
+        return Err(PemError::InvalidCertificate(PemField::Ca));
     }
-    let authorities = WebPkiServerVerifier::builder_with_provider(roots.into(), provider()).build();
-    let is_listed: Accepts = Box::new(move |certificate, _| listed.iter().any(|known| known == certificate));
-    Ok(Lenient { ordinary: Some((authorities.map_err(|_| invalid)?, is_listed)), provider: provider() })
+    Ok(Lenient::trusting(Trusted { authorities: roots, listed, checks: Checks::UnlessListed }))
 }
 
 fn identity(cert: &str, key: &str) -> Result<CertifiedKey, PemError> {
@@ -176,7 +222,8 @@ fn identity(cert: &str, key: &str) -> Result<CertifiedKey, PemError> {
     if key.contains("BEGIN ENCRYPTED PRIVATE KEY") || key.contains("Proc-Type: 4,ENCRYPTED") {
         return Err(PemError::EncryptedKey);
     }
-    let key = PrivateKeyDer::from_pem_slice(key.as_bytes()).map_err(|_| PemError::InvalidKey)?;
+    let key =
+        PrivateKeyDer::from_pem_slice(key.as_bytes()).map_err(|_| with_format(PemError::InvalidKey, key))?;
     let key = provider().key_provider.load_private_key(key).map_err(|_| PemError::UnsupportedKey)?;
     if key.public_key().is_some_and(|own| *own != *public_key) {
         return Err(PemError::MismatchedKey);

@@ -1,6 +1,7 @@
 //! Sends a request and reads only what the caller needs of the response: the head, the beginning of the body, and
 //! whether the connection can be reused.
 
+use crate::tls_error::ONLY_HTTP2;
 use std::io::{Error, ErrorKind, Result};
 use std::pin::pin;
 use std::sync::LazyLock;
@@ -125,6 +126,10 @@ async fn final_head(
 async fn read_head(stream: &mut (impl AsyncRead + Unpin), buffer: &mut Vec<u8>) -> Result<Head> {
     let mut scanned = 0;
     loop {
+        // The SETTINGS frame with which an HTTP/2 server begins (RFC 9113, section 3.4).
+        if let [0, 0, _, 4, 0, 0, 0, 0, 0, ..] = buffer[..] {
+            return Err(invalid(ONLY_HTTP2));
+        }
         // Parse again only after a new line has arrived: a server that sends single bytes must not cost a parse for
         // each.
         let fresh = buffer[scanned..].contains(&b'\n');

@@ -1,5 +1,6 @@
 //! Plain and TLS connections.
 
+use crate::renegotiation::Watched;
 use crate::tls_error::explain;
 use rustls::crypto::CryptoProvider;
 use rustls::pki_types::ServerName;
@@ -54,7 +55,7 @@ pub(crate) fn connector(mut config: ClientConfig) -> TlsConnector {
 /// When the handshake fails, or when `host` is not a valid server name. The message is a sentence for users.
 pub async fn secure(tls: &TlsConnector, host: &str, stream: impl Io + 'static) -> std::io::Result<Stream> {
     let name = ServerName::try_from(host.to_owned()).map_err(std::io::Error::other)?;
-    Ok(Box::new(tls.connect(name, stream).await.map_err(|error| explain(error, host))?))
+    Ok(Box::new(Watched::new(tls.connect(name, stream).await.map_err(|error| explain(error, host))?)))
 }
 
 /// Returns an idle connection if it can still be used: the server has neither closed it nor sent unexpected data.

@@ -7,7 +7,6 @@ use crate::output::{own_command, printable, with_commands};
 use hooks_api::{ErrorCode, ErrorResponse};
 use reqwest::{Response, StatusCode};
 use serde::Deserialize;
-use std::error::Error;
 use std::time::Duration;
 
 /// How many characters of a response's message to print.
@@ -40,9 +39,9 @@ impl From<&reqwest::Error> for NoResponse {
         let is_plain = error.url().is_some_and(|url| url.scheme() == "http");
         // The connection was established, and then closed or responded with something that is not HTTP.
         let is_not_http = error.is_request() && !error.is_connect() && !error.is_timeout();
-        match tls_error(error) {
-            Some(rustls::Error::InvalidCertificate(_)) => Self::Tls,
+        match hooks_http1::rustls_error(error) {
             Some(rustls::Error::InvalidMessage(_)) => Self::WrongScheme,
+            Some(_) => Self::Tls,
             _ if is_plain && is_not_http => Self::WrongScheme,
             _ => Self::Down,
         }
@@ -52,21 +51,13 @@ impl From<&reqwest::Error> for NoResponse {
 impl From<&TargetError> for NoResponse {
     fn from(error: &TargetError) -> Self {
         match error {
-            TargetError::Tls(..) | TargetError::NotLocal(_) => Self::Tls,
+            TargetError::Tls(..) | TargetError::ClientCertificate(..) | TargetError::NotLocal(_) => Self::Tls,
             TargetError::NotHttp(..) => Self::WrongScheme,
             TargetError::NotListening(_)
             | TargetError::Unreachable(..)
             | TargetError::Closed(_)
             | TargetError::TimedOut(_) => Self::Down,
         }
-    }
-}
-
-fn tls_error<'a>(error: &'a (dyn Error + 'static)) -> Option<&'a rustls::Error> {
-    // `source` skips what an I/O error wraps.
-    match error.downcast_ref::<std::io::Error>().and_then(std::io::Error::get_ref) {
-        Some(inner) => tls_error(inner),
-        None => error.downcast_ref().or_else(|| tls_error(error.source()?)),
     }
 }
 
@@ -97,15 +88,7 @@ pub fn no_response(endpoint: &Endpoint, kind: NoResponse, cause: &str) -> Comman
 
 /// The innermost error. The outer ones repeat the URL.
 pub fn cause(error: &reqwest::Error) -> String {
-    let host = error.url().and_then(url::Url::host_str).unwrap_or("this host");
-    if let Some(problem) = hooks_http1::certificate_problem(error, host) {
-        return problem;
-    }
-    let mut innermost: &dyn Error = error;
-    while let Some(source) = innermost.source() {
-        innermost = source;
-    }
-    innermost.to_string()
+    hooks_http1::root_cause(error, error.url())
 }
 
 /// A response whose status is not 2xx.

@@ -41,10 +41,14 @@ impl AttemptResult {
             AttemptResult::Rejected(response) if is_redirect(response) => {
                 Some("forward does not follow redirects: give the final URL with --to")
             }
-            AttemptResult::NoResponse(TargetError::Tls(..)) => Some(
-                "to trust its certificate, give it with --cacert FILE, or --insecure for one on this machine or a \
+            AttemptResult::NoResponse(TargetError::Tls(_, error))
+                if hooks_http1::is_certificate_rejected(error) =>
+            {
+                Some(
+                    "to trust its certificate, give it with --cacert FILE, or --insecure for one on this machine or a \
                  private network",
-            ),
+                )
+            }
             _ => None,
         }
     }

@@ -47,9 +47,7 @@ impl From<tokio_postgres::Error> for Stop {
 
 impl From<reqwest::Error> for Stop {
     fn from(error: reqwest::Error) -> Self {
-        let error = error.without_url();
-        let cause = std::error::Error::source(&error).map(|cause| format!(": {cause}")).unwrap_or_default();
-        Self::Failed(format!("{error}{cause}"))
+        Self::Failed(crate::fetch::describe(error))
     }
 }
 

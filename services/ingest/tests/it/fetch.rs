@@ -133,7 +133,7 @@ async fn fetch_errors_do_not_contain_the_url() {
         ("/gone", "404"),
         ("/long", "longer than 65536 bytes"),
         ("/endless", "longer than 65536 bytes"),
-        ("/broken", ""),
+        ("/broken", AMAZON),
     ] {
         let error = get(&fetch, at(AMAZON, &format!("{path}?Token=s3cret"))).await.expect_err(path);
         assert!(error.contains(expected) && !error.contains("s3cret"), "{path}: {error}");

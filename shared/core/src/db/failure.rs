@@ -206,17 +206,16 @@ pub fn describe(error: &tokio_postgres::Error) -> String {
         // The owner of an application's database can raise any message.
         Some(server) => format!("{} (SQLSTATE {})", printable(server.message(), 1000), server.code().code()),
         None if error.is_closed() => "the server closed the connection, or stopped responding".to_owned(),
-        None => match error.source() {
-            Some(source) if source.to_string().contains("CaUsedAsEndEntity") => format!(
-                "{error}: the server's certificate is self-signed; use one that an authority has signed, or sslmode=require"
+        None => match (hooks_http1::rustls_error(error), error.source()) {
+            (Some(cause @ rustls::Error::InvalidCertificate(_)), _) => format!(
+                "{error}: {}. The URL's sslmode and sslrootcert decide which certificates are accepted",
+                hooks_http1::tls_problem(cause, "this host")
             ),
-            Some(source) if source.to_string().contains("peer certificate") => {
-                format!(
-                    "{error}: {source}; check the host name, and that sslrootcert names the server's authority"
-                )
+            (Some(cause @ rustls::Error::AlertReceived(_)), _) => {
+                format!("{error}: {}", hooks_http1::tls_problem(cause, "this host"))
             }
-            Some(source) => format!("{error}: {source}"),
-            None => error.to_string(),
+            (_, Some(source)) => format!("{error}: {source}"),
+            (_, None) => error.to_string(),
         },
     }
 }

@@ -104,7 +104,10 @@ impl Parameters {
             ("gssencmode", "disable" | "prefer") | ("sslcompression", "0") => {}
             ("gssencmode", _) => return Err(invalid("must be disable or prefer: use sslmode to encrypt")),
             ("sslcompression", _) => return Err(invalid("must be 0: TLS compression is not supported")),
-            ("sslcert" | "sslkey" | "sslpassword" | "sslcrl", _) => {
+            ("sslcrl" | "sslcrldir", _) => {
+                return Err(invalid("is not supported: revocation lists are not checked"));
+            }
+            ("sslcert" | "sslkey" | "sslpassword", _) => {
                 return Err(invalid("is not supported: authenticate with a password"));
             }
             ("options", _) => {

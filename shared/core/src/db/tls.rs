@@ -1,12 +1,10 @@
 //! Implements `sslmode` of libpq with rustls.
 
 use hooks_api::FieldError;
-use hooks_http1::lenient::{Accepts, Lenient};
-use rustls::client::WebPkiServerVerifier;
-use rustls::client::danger::ServerCertVerifier;
-use rustls::crypto::CryptoProvider;
-use rustls::pki_types::CertificateDer;
-use rustls::{CertificateError, Error};
+use hooks_http1::lenient::{Checks, Lenient, Trusted};
+use rustls::RootCertStore;
+use rustls_pki_types::CertificateDer;
+use rustls_pki_types::pem::PemObject as _;
 use std::path::PathBuf;
 use std::sync::Arc;
 
@@ -21,53 +19,30 @@ pub enum Trust {
 /// Creates the TLS configuration. `root_cert` is a file with certificate authorities that replace those of the machine.
 pub fn config(trust: Trust, root_cert: Option<PathBuf>) -> Result<rustls::ClientConfig, FieldError> {
     let provider = Arc::new(rustls::crypto::ring::default_provider());
-    let builder = rustls::ClientConfig::builder_with_provider(provider.clone())
+    let builder = rustls::ClientConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()
         .map_err(|error| format!("cannot set up TLS: {error}"))?;
-    let verifier: Arc<dyn ServerCertVerifier> = match trust {
-        // Like libpq's `require`, this does not authenticate the server.
-        Trust::Anything => Arc::new(Lenient { ordinary: None, provider }),
-        Trust::Chain => {
-            let ordinary = Some((web_pki(root_cert, &provider)?, Box::new(has_other_name) as Accepts));
-            Arc::new(Lenient { ordinary, provider })
-        }
-        Trust::ChainAndName => web_pki(root_cert, &provider)?,
+    let verifier = match trust {
+        Trust::Anything => Lenient::accepting_all(),
+        Trust::Chain => Lenient::trusting(trusted(root_cert, Checks::Dates)?),
+        Trust::ChainAndName => Lenient::trusting(trusted(root_cert, Checks::DatesAndName)?),
     };
-    Ok(builder.dangerous().with_custom_certificate_verifier(verifier).with_no_client_auth())
+    Ok(builder.dangerous().with_custom_certificate_verifier(Arc::new(verifier)).with_no_client_auth())
 }
 
-fn has_other_name(_: &CertificateDer<'_>, error: &Error) -> bool {
-    use CertificateError::{NotValidForName, NotValidForNameContext};
-    matches!(error, Error::InvalidCertificate(NotValidForName | NotValidForNameContext { .. }))
-}
-
-fn web_pki(
-    root_cert: Option<PathBuf>,
-    provider: &Arc<CryptoProvider>,
-) -> Result<Arc<WebPkiServerVerifier>, FieldError> {
-    WebPkiServerVerifier::builder_with_provider(Arc::new(root_store(root_cert)?), provider.clone())
-        .build()
-        .map_err(|error| format!("sslrootcert cannot be used: {error}").into())
-}
-
-fn root_store(file: Option<PathBuf>) -> Result<rustls::RootCertStore, FieldError> {
-    use rustls_pki_types::pem::PemObject;
-    let mut roots = rustls::RootCertStore::empty();
-    match file {
-        Some(path) => {
-            let cannot = |why: &dyn std::fmt::Display| format!("sslrootcert `{}`: {why}", path.display());
-            let certificates = CertificateDer::pem_file_iter(&path).map_err(|e| cannot(&e))?;
-            for certificate in certificates {
-                let certificate = certificate.map_err(|e| cannot(&e))?;
-                roots.add(certificate).map_err(|e| cannot(&e))?;
-            }
-            if roots.is_empty() {
-                return Err(cannot(&"the file contains no certificate in PEM format").into());
-            }
-        }
-        None => {
-            roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
-        }
+fn trusted(file: Option<PathBuf>, checks: Checks) -> Result<Trusted, FieldError> {
+    let mut authorities = RootCertStore::empty();
+    let Some(path) = file else {
+        authorities.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
+        return Ok(Trusted { authorities, listed: Vec::new(), checks });
+    };
+    let cannot = |why: &dyn std::fmt::Display| format!("sslrootcert `{}`: {why}", path.display());
+    let pem = std::fs::read(&path).map_err(|error| cannot(&error))?;
+    let listed: Vec<_> =
+        CertificateDer::pem_slice_iter(&pem).collect::<Result<_, _>>().map_err(|error| cannot(&error))?;
+    if let (0, _) = authorities.add_parsable_certificates(listed.iter().cloned()) {
+        let problem = hooks_http1::other_format(&pem).unwrap_or("contains no certificate in PEM format");
+        return Err(cannot(&format!("the file {problem}")).into());
     }
-    Ok(roots)
+    Ok(Trusted { authorities, listed, checks })
 }

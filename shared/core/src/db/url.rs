@@ -260,6 +260,14 @@ fn security(parameters: &Parameters) -> Result<(SslMode, Trust), FieldError> {
     let named = if root_cert.is_some() { Trust::Chain } else { Trust::Anything };
     Ok(match (parameters.ssl_mode.as_deref(), root_cert) {
         (Some("verify-full"), _) | (None, Some("system")) => (SslMode::Require, Trust::ChainAndName),
+        // Anybody can get a certificate for some name from the machine's authorities.
+        (Some("verify-ca"), None) | (Some("allow" | "prefer" | "require" | "verify-ca"), Some("system")) => {
+            return Err(
+                "this sslmode does not check the server's name, so the machine's authorities prove nothing: \
+                        use sslmode=verify-full, or name your authority's file in sslrootcert"
+                    .into(),
+            );
+        }
         (Some("verify-ca"), _) => (SslMode::Require, Trust::Chain),
         (Some("require"), _) => (SslMode::Require, named),
         (None | Some("prefer" | "allow"), _) => (SslMode::Prefer, named),
@@ -284,8 +292,8 @@ mod tests {
     }
 
     #[test]
-    fn every_sslmode_of_libpq_is_supported() {
-        for mode in ["disable", "prefer", "allow", "require", "verify-ca", "verify-full"] {
+    fn only_verify_ca_needs_an_authority() {
+        for mode in ["disable", "prefer", "allow", "require", "verify-full"] {
             let target = parse(&format!("postgres://u:p@db:5433/x?sslmode={mode}")).expect(mode);
             assert_eq!(target.describe(), "db:5433/x");
         }
@@ -366,6 +374,8 @@ mod tests {
             "gssencmode=require",
             "sslcompression=1",
             "sslsni=no",
+            "sslmode=verify-ca",
+            "sslrootcert=system&sslmode=require",
             "sslcert=me.pem",
             "sslrootcert=ca.pem&sslmode=disable",
             "options=-c%20statement_timeout%3D1min",

@@ -91,7 +91,7 @@ impl RuntimeClient {
         })
     }
 
-    /// Logs only changes. The address is not logged, because it can contain a credential.
+    /// Logs only changes. The URL is not logged, because it can contain a credential.
     fn log_change(&self, failure: Option<&str>) {
         match (failure, self.failing.swap(failure.is_some(), Ordering::Relaxed)) {
             (Some(failure), false) => {
@@ -119,15 +119,12 @@ impl HttpClient for RuntimeClient {
     }
 }
 
-/// The innermost cause, which describes the failure without the address.
+/// Names the host and the cause, but not the rest of the URL.
 fn without_url(error: &HttpError) -> String {
-    let mut cause: &dyn std::error::Error = error.as_ref();
-    while let Some(inner) = cause.source() {
-        cause = inner;
-    }
-    match error.downcast_ref::<reqwest::Error>() {
-        Some(whole) if whole.is_timeout() => "it did not respond in time".to_owned(),
-        _ => cause.to_string(),
+    let request = error.downcast_ref::<reqwest::Error>();
+    match request.and_then(reqwest::Error::status) {
+        Some(status) => format!("it responded with {status}"),
+        None => hooks_http1::failed_request(&**error, request.and_then(reqwest::Error::url)),
     }
 }
 

@@ -36,7 +36,10 @@ pub enum TargetError {
     #[error("{0} cannot be reached: {1}")]
     Unreachable(String, String),
     #[error("the TLS connection to {0} failed: {1}")]
-    Tls(String, String),
+    Tls(String, std::io::Error),
+    /// Unlike [`Self::Tls`], this happens after the request was sent.
+    #[error("the TLS connection to {0} failed: {1}")]
+    ClientCertificate(String, &'static str),
     #[error("{0} closed the connection without a response")]
     Closed(String),
     #[error("no response within {} s", .0.as_secs_f64())]
@@ -54,6 +57,7 @@ impl TargetError {
             TargetError::NotListening(_) | TargetError::Unreachable(..) | TargetError::Tls(..) => true,
             TargetError::Closed(_)
             | TargetError::TimedOut(_)
+            | TargetError::ClientCertificate(..)
             | TargetError::NotHttp(..)
             | TargetError::NotLocal(_) => false,
         }
@@ -102,8 +106,9 @@ impl Client {
         let exchange = timeout_at(deadline, hooks_http1::send(stream, &head, &request.body)).await;
         let mut exchange = exchange.map_err(|_| TargetError::TimedOut(self.limit))?.map_err(|error| {
             let place = self.target.place();
-            match error.kind() {
-                ErrorKind::InvalidData => TargetError::NotHttp(place, error.to_string()),
+            match (hooks_http1::client_certificate_problem(&error), error.kind()) {
+                (Some(problem), _) => TargetError::ClientCertificate(place, problem),
+                (_, ErrorKind::InvalidData) => TargetError::NotHttp(place, error.to_string()),
                 _ => TargetError::Closed(place),
             }
         })?;
@@ -127,7 +132,7 @@ impl Client {
                     TargetError::NotListening(place.clone())
                 }
                 ConnectError::Tcp(_, error) => TargetError::Unreachable(place.clone(), error.to_string()),
-                ConnectError::Tls(error) => TargetError::Tls(place.clone(), error.to_string()),
+                ConnectError::Tls(error) => TargetError::Tls(place.clone(), error),
                 other => TargetError::Unreachable(place.clone(), other.to_string()),
             })
         };

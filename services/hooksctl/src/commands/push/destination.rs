@@ -30,7 +30,7 @@ pub struct Destination {
     /// Trust only the certificates in this PEM file
     #[arg(long, value_name = "FILE", hide_short_help = true)]
     cacert: Option<PathBuf>,
-    /// Client certificate, as a PEM file
+    /// Client certificate, as a PEM file that may also hold its key
     #[arg(long, value_name = "FILE", hide_short_help = true)]
     cert: Option<PathBuf>,
     /// Private key of --cert, as a PEM file
@@ -72,11 +72,8 @@ impl Destination {
     pub fn read(&self, removals: &Removals) -> Result<SettingsChange, CommandError> {
         let file =
             |option, path: &Option<PathBuf>| path.as_ref().map(|path| value::file(option, path)).transpose();
-        let tls = Tls {
-            ca: file("--cacert", &self.cacert)?,
-            cert: file("--cert", &self.cert)?,
-            key: file("--key", &self.key)?.map(Into::into),
-        };
+        let key = file("--key", &self.key)?.map(Into::into);
+        let tls = Tls::new(file("--cacert", &self.cacert)?, file("--cert", &self.cert)?, key);
         let headers = value::headers(&self.header)?;
         Ok(SettingsChange {
             headers: change((!headers.is_empty()).then_some(headers), removals.no_headers),

@@ -85,14 +85,51 @@ text_enum! {
 
 /// Certificates for an https receiver, in PEM format.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[serde(deny_unknown_fields)]
+#[serde(deny_unknown_fields, from = "GivenTls")]
 pub struct Tls {
     /// The authorities to trust instead of the machine's.
     pub ca: Option<String>,
-    /// The client certificate, followed by its chain. Requires `key`.
+    /// The client certificate, followed by its chain. Requires `key`, unless this text contains the key.
     pub cert: Option<String>,
     /// The private key of `cert`, unencrypted.
     pub key: Option<SecretText>,
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct GivenTls {
+    ca: Option<String>,
+    cert: Option<String>,
+    key: Option<SecretText>,
+}
+
+impl From<GivenTls> for Tls {
+    fn from(GivenTls { ca, cert, key }: GivenTls) -> Self {
+        Self::new(ca, cert, key)
+    }
+}
+
+impl Tls {
+    /// Removes private keys from `ca` and `cert`, which users can read back. The one in `cert` becomes the key, unless
+    /// `key` has a new one.
+    pub fn new(ca: Option<String>, cert: Option<String>, key: Option<SecretText>) -> Self {
+        let has_key = |pem: &str| pem.contains("PRIVATE KEY-----");
+        let key = match &cert {
+            Some(both) if has_key(both) && key.as_ref().is_none_or(SecretText::is_mask) => {
+                Some(both.as_str().into())
+            }
+            _ => key,
+        };
+        let public = |pem: String| if has_key(&pem) { only_certificates(&pem) } else { pem };
+        Self { ca: ca.map(public), cert: cert.map(public), key }
+    }
+}
+
+/// Also drops the text between the blocks, where `openssl pkey -text` prints the key once more.
+fn only_certificates(pem: &str) -> String {
+    let (begin, end) = ("-----BEGIN CERTIFICATE-----", "-----END CERTIFICATE-----");
+    let blocks = pem.split(begin).skip(1).filter_map(|rest| rest.split_once(end));
+    blocks.flat_map(|(content, _)| [begin, content, end, "\n"]).collect()
 }
 
 text_enum! {

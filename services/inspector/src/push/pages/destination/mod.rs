@@ -121,7 +121,7 @@ impl Form {
     fn tls(&self) -> Markup {
         let certificate = "-----BEGIN CERTIFICATE-----";
         let ca = "In PEM format. They replace the machine's authorities for this receiver.";
-        let cert = "In PEM format. Only for receivers that require one.";
+        let cert = "In PEM format, with or without its key. Only for receivers that require one.";
         html! {
             (self.text("tls.ca", "Certificate authorities", ca, 3, certificate))
             (self.text("tls.cert", "Client certificate", cert, 3, certificate))
