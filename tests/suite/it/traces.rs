@@ -151,7 +151,7 @@ async fn trace_connects_provider_ingest_and_every_push_attempt() {
 }
 
 #[tokio::test]
-async fn unreachable_collector_delays_nothing_and_is_logged_once_without_its_address() {
+async fn unreachable_collector_delays_nothing_and_is_logged_once_without_its_url() {
     let receiver = Receiver::start().await;
     let away = format!("http://127.0.0.1:{}", port::free());
     let relay = Traced::start(&receiver, &away).await;
@@ -167,6 +167,7 @@ async fn unreachable_collector_delays_nothing_and_is_logged_once_without_its_add
         let logs = service.logs();
         assert_eq!(logs.matches("does not accept spans").count(), 1, "{logs}");
         assert!(!logs.contains(&away), "{logs}");
+        assert!(logs.contains(&away.replace("http://", "the request to ")), "{logs}");
     }
 }
 

@@ -15,3 +15,4 @@ mod metrics;
 mod relay;
 #[path = "../it/small.rs"]
 mod small;
+mod tls;
