@@ -12,7 +12,7 @@ use crate::push::store;
 use crate::push::store::deliveries::DeliveryFilter;
 use crate::sources::series::{self, Aggregate};
 use crate::ui::fields::{button, copyable, filter_text};
-use crate::ui::layout::{detail_with, error_note, sentence};
+use crate::ui::layout::{detail, detail_with, error_note, saved_warnings, sentence};
 use crate::ui::links::SUBSCRIPTIONS;
 use crate::ui::period;
 use crate::ui::phrases::counted;
@@ -146,6 +146,8 @@ fn facts(subscription: &Subscription, notes: &[String]) -> Markup {
         oauth2: _,
         tls: _,
         transform: _,
+        // Shown as it applies.
+        format: _,
     } = &subscription.settings;
     let shown = shown_url(url);
     html! { div.card { dl.facts {
@@ -159,6 +161,7 @@ fn facts(subscription: &Subscription, notes: &[String]) -> Markup {
             Some(filter) => code { (filter_text(filter)) },
             None => "All events"
         } }
+        @if let Some(format) = subscription.alert_format() { dt { "Format" } dd { (format.title()) } }
         @if *preserve_path { dt { "Path and query" } dd { "Appended to the URL" } }
         @if !subscription.encrypted_names.is_empty() {
             dt { "Uses" } dd { (destination::titles(&subscription.encrypted_names)) }
@@ -237,6 +240,13 @@ pub async fn change(context: RequestContext) -> Result<Response, Error> {
     let save =
         async { change_settings(&context, &settings_form::changes(&form, &subscription.settings)?).await };
     match save.await {
+        Ok(saved) if !saved.warnings.is_empty() => {
+            let content = html! {
+                (saved_warnings(&saved.warnings))
+                div.buttons { a.button href=(format!("/push/{}#settings", subscription.id)) { "Edit settings" } }
+            };
+            Ok(detail(&context, SUBSCRIPTIONS, &saved.subscription.settings.name, content))
+        }
         Ok(_) => Ok(Response::see(format!("/push/{}?done=changed#main", encode(context.param("id"))))),
         Err(error) if error.status() < 500 => {
             let page = view(&context, &subscription, Some(&form), Err(&error)).await?;
