@@ -243,7 +243,9 @@ async fn secret_is_sent_as_it_is_to_a_server_that_does_not_decode_it() {
     let requests = receiver.requests_to("/token");
     assert_eq!(requests.iter().map(authorization).collect::<Vec<_>>(), [encoded, plain, plain]);
     for (name, secret, total) in [("one-form", "wrong", 4), ("two-forms", "wrong=", 6)] {
-        test_request(&rig, &subscribe(&rig, name, &receiver.url("/"), settings(secret)).await).await;
+        // Without deliveries, only the test requests a token.
+        let settings = json!({"oauth2": settings(secret)["oauth2"], "where": "type=none"});
+        test_request(&rig, &subscribe(&rig, name, &receiver.url("/"), settings).await).await;
         assert_eq!(receiver.requests_to("/token").len(), total);
     }
 }

@@ -215,7 +215,7 @@ fn rejection(endpoint: &Endpoint, event: &Event<'_>, response: &TargetResponse) 
         413 => CommandError::rejected(format!(
             "{place} rejected the body: it exceeds the source's body_size_limit"
         )),
-        300..400 => CommandError::failed(endpoint.redirects(status, response.head.header("location"))),
+        300..=399 => CommandError::failed(endpoint.redirects(status, response.head.header("location"))),
         500.. => CommandError::unreachable(format!("{place} cannot store now ({status}): {reason}")),
         200..=299 => CommandError::failed(format!(
             "{} responds with {status} without a sequence number: is it ingest? Name it with --ingest or HOOKS_INGEST",
