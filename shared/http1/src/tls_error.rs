@@ -178,7 +178,8 @@ fn describe_certificate_error(cause: &CertificateError, host: &str) -> String {
         }
         // This is what `openssl req -x509` makes.
         other if format!("{other:?}").contains("CaUsedAsEndEntity") => {
-            "is self-signed and marked as an authority (CA:TRUE); give the server one that an authority has signed"
+            "is self-signed and marked as an authority (CA:TRUE); trust the certificate itself (a subscription's \
+             tls.ca, a database's sslrootcert), or give the server one that an authority has signed"
                 .to_owned()
         }
         other => format!("is invalid; examine it with `openssl s_client`, and replace it ({other})"),
