@@ -98,6 +98,25 @@ async fn twilio_events_have_a_type_with_post_and_get() {
 }
 
 #[tokio::test]
+async fn unsigned_query_does_not_make_a_contentful_event_new() {
+    let (secret, time) = ("c".repeat(64), (now() * 1000).to_string());
+    let source = format!(
+        "{{verifier: contentful, secret: {secret}, public_url: 'https://relay.example/cms', skew_window: 1h}}"
+    );
+    let stage = Stage::with(&format!("{SOURCES}  cms: {source}\n")).await;
+    let names = ["x-contentful-idempotency-key", "x-contentful-signed-headers", "x-contentful-timestamp"];
+    let list = names.join(",");
+    let signed = [(names[0], "same"), (names[1], list.as_str()), (names[2], time.as_str())];
+    let lines = signed.map(|(name, value)| format!("{name}:{value}")).join(";");
+    let signature = mac(&secret, &format!("GET\n/cms\n{lines}\n"));
+    let mut headers = signed.to_vec();
+    headers.push(("x-contentful-signature", signature.as_str()));
+    for target in ["cms", "cms?", "cms??&id=forged"] {
+        assert_eq!(sequence(&send(&stage, "GET", target, &headers, "").await), 1, "{target}");
+    }
+}
+
+#[tokio::test]
 async fn whatsapp_event_has_its_field_as_type() {
     let stage = Stage::with(SOURCES).await;
     let body = r#"{"object":"whatsapp_business_account","entry":[{"changes":[{"field":"account_update"}]}]}"#;

@@ -283,7 +283,9 @@ impl Scheme {
         let dedupe = if !ids.is_empty() {
             ids.extend(self.id_with_event_type.then(|| event_type.clone().unwrap_or_default()));
             if view.is_query_only() && self.duplicate_policy.compares_content() {
-                ids.extend(view.request.target.split_once('?').map(|(_, query)| query.to_owned()));
+                // Contentful signs neither an empty query nor what follows a second `?`.
+                let query = view.request.target.split('?').nth(1);
+                ids.extend(query.filter(|query| !query.is_empty()).map(str::to_owned));
             }
             Some(Dedupe::Ids(ids))
         } else {
