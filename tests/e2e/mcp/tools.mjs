@@ -53,7 +53,7 @@ export async function everyClientCallsEveryTool() {
       assert(description && inputSchema.additionalProperties === false, name);
       assert.equal(annotations.readOnlyHint, name !== "replay_event");
       for (const property of Object.values(inputSchema.properties)) {
-        assert(property.description && ["string", "integer"].includes(property.type), JSON.stringify(property));
+        assert(property.description && ["string", "integer", "boolean"].includes(property.type), JSON.stringify(property));
       }
     }
     cases.forEach(([name, , pick, expected], n) => assert.deepEqual(pick(content(results[n])), expected, `${client}: ${name}`));
