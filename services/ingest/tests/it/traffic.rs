@@ -1,6 +1,7 @@
 //! The less common requests of providers: late retries, subaccounts and other methods.
 
 use crate::stage::{SECRET, Stage, sequence};
+use base64::prelude::{BASE64_STANDARD, Engine as _};
 use hooks_testkit::http::{RawResponse, exchange, request};
 use hooks_testkit::sign::{hmac_sha256, now};
 use serde_json::json;
@@ -112,6 +113,20 @@ async fn unsigned_query_does_not_make_a_contentful_event_new() {
     let mut headers = signed.to_vec();
     headers.push(("x-contentful-signature", signature.as_str()));
     for target in ["cms", "cms?", "cms??&id=forged"] {
+        assert_eq!(sequence(&send(&stage, "GET", target, &headers, "").await), 1, "{target}");
+    }
+}
+
+#[tokio::test]
+async fn other_spelling_of_the_url_does_not_make_a_hubspot_event_new() {
+    let source = format!("{{verifier: hubspot, secret: {SECRET}, public_url: 'https://relay.example/crm'}}");
+    let stage = Stage::with(&format!("{SOURCES}  crm: {source}\n")).await;
+    let time = (now() * 1000).to_string();
+    let signed = format!("GEThttps://relay.example/crm?at=1:2{time}");
+    let signature = BASE64_STANDARD.encode(hmac_sha256(SECRET.as_bytes(), signed.as_bytes()));
+    let headers =
+        [("X-HubSpot-Signature-v3", signature.as_str()), ("X-HubSpot-Request-Timestamp", time.as_str())];
+    for target in ["crm?at=1:2", "crm?at=1%3A2"] {
         assert_eq!(sequence(&send(&stage, "GET", target, &headers, "").await), 1, "{target}");
     }
 }

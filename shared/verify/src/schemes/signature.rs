@@ -398,8 +398,15 @@ impl Check for SignatureCheck {
 
     fn content(&self, view: &View<'_>) -> Option<[u8; 32]> {
         let mut hash = Sha256::new();
-        let template = self.templates.first()?;
-        template.feed(&self.read(view).ok()?.fill, b"", &mut |bytes| hash.update(bytes)).ok()?;
+        let SignatureInput { candidates, fill, .. } = self.read(view).ok()?;
+        // What was signed counts. Otherwise another spelling of HubSpot's URL would make a new event.
+        let is_signed = |template: &&Template| {
+            let feed = |secret: &[u8], sink: &mut Sink<'_>| template.feed(&fill, secret, sink);
+            self.algorithm.matches(&candidates, 0, feed) == Ok(true)
+        };
+        let (first, others) = self.templates.split_first()?;
+        let template = others.iter().find(is_signed).unwrap_or(first);
+        template.feed(&fill, b"", &mut |bytes| hash.update(bytes)).ok()?;
         Some(hash.finalize().into())
     }
 

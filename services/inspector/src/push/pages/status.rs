@@ -10,6 +10,7 @@ use crate::ui::layout::finding;
 use crate::ui::phrases::{counted, pending_count};
 use crate::ui::words::{Tone, count, duration, percent, prose, status};
 use hooks_api::push::alerts::AlertFormat;
+use hooks_api::push::encrypted::EncryptedSetting;
 use hooks_api::push::{MAX_COUNTED, Subscription};
 use hooks_api::{DeliveryState, SubscriptionState};
 use maud::{Markup, Render, html};
@@ -209,12 +210,15 @@ impl Row {
             && !subscription.source_paused
             && subscription.open > 0
             && (is_failing(subscription) || !has_due && metrics.in_flight == 0);
+        let has_script = subscription.encrypted_names.contains(&EncryptedSetting::Transform);
         let is_chat = subscription.alert_format().is_some_and(|format| format != AlertFormat::Json);
         let words = html! {
             (self.words())
             @if is_failing(subscription) {
                 @if is_chat && matches!(subscription.last_status, Some(400..=404)) {
                     " Check the format, and that the chat's webhook still exists."
+                } @else if subscription.last_status.is_none() && has_script {
+                    " Check the script, the URL, and that the receiver runs."
                 } @else { " " (next_step(subscription.last_status)) }
                 " Then send the backlog, or wait for the next attempt."
             }
