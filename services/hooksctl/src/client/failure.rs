@@ -7,7 +7,6 @@ use crate::output::{own_command, printable, with_commands};
 use hooks_api::{ErrorCode, ErrorResponse};
 use reqwest::{Response, StatusCode};
 use serde::Deserialize;
-use std::error::Error;
 use std::time::Duration;
 
 /// How many characters of a response's message to print.
@@ -40,9 +39,9 @@ impl From<&reqwest::Error> for NoResponse {
         let is_plain = error.url().is_some_and(|url| url.scheme() == "http");
         // The connection was established, and then closed or responded with something that is not HTTP.
         let is_not_http = error.is_request() && !error.is_connect() && !error.is_timeout();
-        match tls_error(error) {
-            Some(rustls::Error::InvalidCertificate(_)) => Self::Tls,
+        match hooks_http1::rustls_error(error) {
             Some(rustls::Error::InvalidMessage(_)) => Self::WrongScheme,
+            Some(_) => Self::Tls,
             _ if is_plain && is_not_http => Self::WrongScheme,
             _ => Self::Down,
         }
@@ -52,21 +51,13 @@ impl From<&reqwest::Error> for NoResponse {
 impl From<&TargetError> for NoResponse {
     fn from(error: &TargetError) -> Self {
         match error {
-            TargetError::Tls(..) | TargetError::NotLocal(_) => Self::Tls,
+            TargetError::Tls(..) | TargetError::ClientCertificate(..) | TargetError::NotLocal(_) => Self::Tls,
             TargetError::NotHttp(..) => Self::WrongScheme,
             TargetError::NotListening(_)
             | TargetError::Unreachable(..)
             | TargetError::Closed(_)
             | TargetError::TimedOut(_) => Self::Down,
         }
-    }
-}
-
-fn tls_error<'a>(error: &'a (dyn Error + 'static)) -> Option<&'a rustls::Error> {
-    // `source` skips what an I/O error wraps.
-    match error.downcast_ref::<std::io::Error>().and_then(std::io::Error::get_ref) {
-        Some(inner) => tls_error(inner),
-        None => error.downcast_ref().or_else(|| tls_error(error.source()?)),
     }
 }
 
@@ -97,15 +88,18 @@ pub fn no_response(endpoint: &Endpoint, kind: NoResponse, cause: &str) -> Comman
 
 /// The innermost error. The outer ones repeat the URL.
 pub fn cause(error: &reqwest::Error) -> String {
-    let host = error.url().and_then(url::Url::host_str).unwrap_or("this host");
-    if let Some(problem) = hooks_http1::certificate_problem(error, host) {
-        return problem;
+    hooks_http1::root_cause(error, error.url())
+}
+
+impl Endpoint {
+    /// The message for a redirect, which hooksctl never follows.
+    pub fn redirects(&self, status: u16, location: Option<&str>) -> String {
+        let target = printable(&location.map_or("nowhere".to_owned(), hooks_http1::redirect::target));
+        let (name, place, flag) = (self.service.name(), self.location(), self.service.flag());
+        format!(
+            "the {name} service at {place} redirects to {target} ({status}); use the final URL with {flag}"
+        )
     }
-    let mut innermost: &dyn Error = error;
-    while let Some(source) = innermost.source() {
-        innermost = source;
-    }
-    innermost.to_string()
 }
 
 /// A response whose status is not 2xx.
@@ -116,7 +110,7 @@ pub struct Rejection {
     pub code: Option<ErrorCode>,
     /// Short, and safe for a terminal.
     pub message: String,
-    location: Option<String>,
+    pub(super) location: Option<String>,
 }
 
 /// Ingest's error response.
@@ -128,8 +122,8 @@ struct IngestError {
 impl Rejection {
     pub async fn read(response: Response) -> Self {
         let status = response.status();
-        let location = response.headers().get(reqwest::header::LOCATION);
-        let location = location.and_then(|value| value.to_str().ok()).map(printable);
+        let location =
+            response.headers().get("location").and_then(|value| value.to_str().ok()).map(str::to_owned);
         let body = tokio::time::timeout(ERROR_BODY_TIMEOUT, first_bytes(response)).await.unwrap_or_default();
         let (code, message) = parse_error(&String::from_utf8_lossy(&body));
         Self { status, code, message: printable(&message), location }
@@ -163,11 +157,9 @@ impl Rejection {
             StatusCode::CONFLICT | StatusCode::GONE | StatusCode::UNPROCESSABLE_ENTITY => {
                 CommandError::rejected(message)
             }
-            status if status.is_redirection() => CommandError::failed(format!(
-                "{server} redirects to {} ({status}); use the final URL with {}",
-                location.as_deref().unwrap_or("nowhere"),
-                endpoint.service.flag(),
-            )),
+            status if status.is_redirection() => {
+                CommandError::failed(endpoint.redirects(status.as_u16(), location.as_deref()))
+            }
             status if status.is_server_error() || status == StatusCode::TOO_MANY_REQUESTS => {
                 CommandError::unreachable(format!("{server} is unavailable ({status}): {message}"))
             }

@@ -147,6 +147,9 @@ fn setting(name: &str, property: &Value) -> Key {
             return Key { values, about, ..Key::default() };
         }
     }
+    if property["type"] == "array" {
+        return Key { many: Some(Many::List), about, ..setting(name, &property["items"]) };
+    }
     // An optional setting has a list of types, which ends with `null`.
     let kind = match property["type"].as_str().or(property["type"][0].as_str()) {
         Some("boolean") => "literal_boolean",
