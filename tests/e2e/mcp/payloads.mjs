@@ -54,14 +54,14 @@ export async function resultsHaveNoCredentials() {
 export async function replayResultsMaskPartsOfHeadersAndMarkErrors() {
   const headers = { authorization: `Basic ${btoa("ann:the-password")}`, cookie: "a=first-cookie; b=2", "x-key": "with/slash" };
   await send("github", "{}", headers);
-  const handler = await receiver(() => [308, "ann:the-password first-cookie with\\/slash", { location: "/moved/?c=first-cookie" }]);
+  const handler = await receiver(() => [308, "ann:the-password first-cookie with\\/slash", { location: "/moved/first-cookie?key=k" }]);
   async function replay(...options) {
     const { client, newest } = await connect(["--to", handler.url, ...options]);
     const result = await client.callTool({ name: "replay_event", arguments: { event: `github/${await newest("github")}` } });
     await client.close();
     return result;
   }
-  assert.deepEqual(content(await replay()).untrusted, { response: "ann:*** *** ***", location: "/moved/?c=***" });
+  assert.deepEqual(content(await replay()).untrusted, { response: "ann:*** *** ***", location: "/moved/***" });
   writeFileSync(`${folder}/throws.js`, 'function handler() { throw new Error("from the event"); }');
   assert.match((await replay("--transform", "throws.js")).content[0].text, /^the event was not delivered: \{"untrusted":".*"\}$/);
   assert.match((await replay("--sign-with", "nosuch:secret")).content[0].text, /^ask the user to change the options/);
