@@ -1,5 +1,5 @@
-// Opens every page in both themes, wide and narrow. Takes a screenshot of each and checks that it fits the window and
-// has no axe findings.
+// Opens every page in both themes, wide and narrow. Checks that it fits the window and has no axe findings.
+// With HOOKS_SHOTS, also saves screenshots in that folder.
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
@@ -38,53 +38,41 @@ function nameOf(path) {
   return known.replace(/[^a-z0-9]+/gi, "-").replace(/^-|-$/g, "") || "overview";
 }
 
-/** Takes a screenshot and returns what is wrong with the page. Colours depend only on the theme and layout only on the
+/** Returns what is wrong with the open page, in both themes. Colours depend only on the theme and layout only on the
  * size, so axe checks three of the four combinations, and the Tab key goes through one. */
-async function look(on, path, size, theme, shots) {
-  await on.screenshot({ path: join(shots, `${nameOf(path)}-${size}-${theme}.png`), fullPage: true });
-  const over = await on.evaluate(() => document.documentElement.scrollWidth - document.documentElement.clientWidth);
-  const problems = over > 0 ? [`is ${over} px too wide`] : [];
-  if (size === "desktop" || theme === "light") problems.push(...await findings(on));
-  if (size === "desktop" && theme === "light") problems.push(...await new Keys(on).problems());
-  return problems.map((problem) => `${path} on a ${size}, ${theme}: ${problem}`);
+async function look(on, name, size) {
+  const all = [];
+  await on.waitForLoadState("load");
+  // Light is last, because the Tab key changes the page.
+  for (const theme of ["dark", "light"]) {
+    await on.emulateMedia({ colorScheme: theme });
+    const shots = process.env.HOOKS_SHOTS;
+    if (shots) await on.screenshot({ path: join(shots, `${nameOf(name)}-${size}-${theme}.png`), fullPage: true });
+    const over = await on.evaluate(() => document.documentElement.scrollWidth - document.documentElement.clientWidth);
+    const problems = over > 0 ? [`is ${over} px too wide`] : [];
+    if (size === "desktop" || theme === "light") problems.push(...await findings(on));
+    if (size === "desktop" && theme === "light") problems.push(...await new Keys(on).problems());
+    all.push(...problems.map((problem) => `${name} on a ${size}, ${theme}: ${problem}`));
+  }
+  return all;
 }
 
-/** Checks all pages. `paths` are those for signed-in users, each with its expected status. */
-export async function everyPage(admin, paths, shots) {
-  const storageState = await admin.context().storageState();
-  const visits = [];
-  for (const colorScheme of ["light", "dark"]) {
-    for (const [size, viewport] of Object.entries(sizes)) visits.push({ colorScheme, size, viewport });
-  }
-  const visit = async ({ colorScheme, size, viewport }) => {
+/** Checks pages, each given as [path, expected status, name]. The name is optional, and is for a page whose path later
+ * shows something else. `user` is the browser of somebody who has signed in; without it, nobody has. */
+export async function checkPages(pages, user) {
+  const storageState = await user?.context().storageState();
+  const visit = async (size, waiting) => {
     const problems = [];
-    const on = await newPage({ viewport, colorScheme, storageState });
-    for (const [path, status] of paths) {
+    const on = await newPage({ viewport: sizes[size], storageState });
+    for (const [path, status, name = path] of waiting) {
       assert.equal(await go(on, path), status, path);
-      problems.push(...await look(on, path, size, colorScheme, shots));
+      problems.push(...await look(on, name, size));
     }
     await on.context().close();
-    const nobody = await newPage({ viewport, colorScheme });
-    for (const path of ["/login", "/signup?code=abc"]) {
-      await go(nobody, path);
-      problems.push(...await look(nobody, path, size, colorScheme, shots));
-    }
-    await nobody.context().close();
     return problems;
   };
-  assert.deepEqual((await Promise.all(visits.map(visit))).flat(), []);
-}
-
-/** Checks a page that exists only at the beginning, before the first account or the first event. */
-export async function earlyPage(path, name, shots, storageState) {
-  const problems = [];
-  for (const colorScheme of ["light", "dark"]) {
-    for (const [size, viewport] of Object.entries(sizes)) {
-      const on = await newPage({ viewport, colorScheme, storageState });
-      await go(on, path);
-      problems.push(...await look(on, name, size, colorScheme, shots));
-      await on.context().close();
-    }
-  }
-  assert.deepEqual(problems, []);
+  // The desktop has most of the checks, so two browsers share its pages.
+  const shared = pages.values();
+  const problems = await Promise.all([visit("desktop", shared), visit("desktop", shared), visit("phone", pages)]);
+  assert.deepEqual(problems.flat(), []);
 }

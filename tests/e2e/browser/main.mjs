@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { read } from "../kit/relay.mjs";
 import * as accounts from "./accounts.mjs";
 import * as browser from "./browser.mjs";
-import { earlyPage, everyPage, findings, history } from "./appearance.mjs";
+import { checkPages, findings, history } from "./appearance.mjs";
 import * as deliveries from "./deliveries.mjs";
 import { fromAddressToRetry, providerEvents, searchBox, splitView } from "./events.mjs";
 import * as input from "./input.mjs";
@@ -55,9 +55,9 @@ async function run(names) {
 }
 
 async function runAll() {
-  await earlyPage("/login", "/first-visit", shots);
+  await checkPages([["/login", 200, "/first-visit"]]);
   await accounts.firstAdmin(scenario);
-  await earlyPage("/", "/first-run", shots, await scenario.admin.context().storageState());
+  await checkPages([["/", 200, "/first-run"]], scenario.admin);
   await accounts.firstEvent(scenario);
   await accounts.secondUser(scenario);
   await accounts.ownSourcesOnly(scenario);
@@ -83,7 +83,8 @@ async function runAll() {
   await searchBox(scenario);
   await run(standalone);
   relay.sql(history);
-  await everyPage(scenario.admin, await paths(), shots);
+  await checkPages(await paths(), scenario.admin);
+  await checkPages([["/login", 200], ["/signup?code=abc", 200]]);
   step("every page opens in light and dark, on desktop and phone, fits, can be used by keyboard, and has no axe findings");
   for (const name of process.env.HOOKS_IMAGES ? ["event-light.png", "event-dark.png"] : []) {
     copyFileSync(join(shots, name), join(process.env.HOOKS_IMAGES, name));

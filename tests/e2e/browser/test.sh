@@ -1,5 +1,5 @@
-# Tests the inspector's pages in a real browser. Saves screenshots of every page in HOOKS_SHOTS, else in shots/ next
-# to this file. With HOOKS_IMAGES=../../../.github/images, it also updates the pictures of the README.
+# Tests the inspector's pages in a real browser. Saves a few screenshots in shots/ next to this file, or those of every page
+# in HOOKS_SHOTS. With HOOKS_IMAGES=../../../.github/images, it also updates the pictures of the README.
 need_browser
 if [ -n "${HOOKS_IMAGES:-}" ]; then
   # Debian's default font is wide and old. Readers have better ones.
