@@ -1,7 +1,14 @@
 # Installs what a test lacks. `run` sources this file.
 
+# Runs a command while no other test installs anything. Servers that it starts do not inherit the lock.
+locked() {
+  mkdir -p "$cache"
+  { flock 9; "$@" 9>&-; } 9>"$cache/hooks-install.lock"
+}
+
 # need COMMAND PACKAGE …: installs the packages of missing commands, and Python and PostgreSQL.
-need() {
+need() { locked apt_install "$@"; }
+apt_install() {
   local missing=()
   while [ $# -gt 0 ]; do
     command -v "$1" >/dev/null || missing+=("$2")
@@ -16,14 +23,15 @@ need() {
 }
 
 # Like `need`, but Debian does not start the servers that it installs.
-need_servers() (
+need_servers() { locked apt_install_stopped "$@"; }
+apt_install_stopped() (
   policy=/usr/sbin/policy-rc.d
   if [ ! -e $policy ] && [ -w /usr/sbin ]; then
     trap 'rm -f $policy' EXIT
     printf '#!/bin/sh\nexit 101\n' > $policy
     chmod +x $policy
   fi
-  need "$@"
+  apt_install "$@"
 )
 
 # Exports CHROMIUM, the path of the browser. The headless shell needs less CPU time, but Ubuntu does not have it.
@@ -36,9 +44,12 @@ need_browser() {
 }
 
 # npm_packages [FOLDER]: installs the packages of the lock file in FOLDER, by default those of all tests.
-npm_packages() (
+npm_packages() {
   need node nodejs npm npm
-  cd "${1:-$e2e}"
+  locked npm_install "${1:-$e2e}"
+}
+npm_install() (
+  cd "$1"
   if ! cmp -s package-lock.json node_modules/.installed; then
     npm ci --no-audit --no-fund --silent
     cp package-lock.json node_modules/.installed
@@ -48,9 +59,12 @@ npm_packages() (
 # python_packages [FOLDER]: installs the packages of requirements.txt in FOLDER, by default those of all tests.
 # Sets venv, a virtual environment in the cache.
 python_packages() {
-  local requirements=${1:-$e2e}/requirements.txt
   need
   venv=$cache/hooks-$(basename "${1:-$e2e}")
+  locked pip_install "${1:-$e2e}/requirements.txt"
+}
+pip_install() {
+  local requirements=$1
   if ! cmp -s "$requirements" "$venv/installed"; then
     rm -rf "$venv"
     python3 -m venv "$venv"
@@ -67,6 +81,6 @@ conda_packages() {
   conda=$(type -P micromamba mamba conda | head -n 1) || true
   [ -n "$conda" ] || { echo "this test needs $* from conda-forge: install micromamba, mamba or conda" >&2; exit 1; }
   rm -rf "$prefix"
-  "$conda" create --yes --quiet --override-channels --channel=conda-forge --prefix "$prefix" "$@" >/dev/null
+  locked "$conda" create --yes --quiet --override-channels --channel=conda-forge --prefix "$prefix" "$@" >/dev/null
   echo "$*" > "$prefix/installed"
 }
