@@ -12,5 +12,6 @@ services:
       - "127.0.0.1:${RECEIVER_PORT:-8090}:8090"
     healthcheck:
       test: ["CMD", "curl", "-sSf", "-o", "/dev/null", "http://127.0.0.1:8090/ledger"]
-      interval: 1s
+      # As for the services. Each check starts a process in the container, which is not cheap.
+      interval: 5s
       retries: 30
