@@ -4,11 +4,11 @@ use crate::attempt::backoff;
 use crate::attempt::chat;
 use crate::attempt::config::WorkerConfig;
 use crate::attempt::credentials::{Token, TokenError};
-use crate::attempt::erasure_check::ErasureCheck;
 use crate::attempt::job::{Finished, Job, Report};
 use crate::attempt::network::Network;
 use crate::attempt::outcome;
 use crate::attempt::outgoing::Shape;
+use crate::attempt::recheck::ErasureCheck;
 use crate::attempt::renewal::WaitForSecrets;
 use crate::attempt::script::{self, NoRequest, Scripts};
 use crate::attempt::sender::{Outgoing, Response, SendError};
@@ -17,7 +17,7 @@ use crate::attempt::subscription::PreparedSubscription;
 use crate::limits::bodies::LargeBodies;
 use crate::limits::script_queue::Reservation;
 use crate::limits::window::Sample;
-use crate::store::{self, Row};
+use crate::store::Row;
 use futures_util::FutureExt;
 use hooks_api::{ErrorKind, Outcome, SignatureRenewal};
 use hooks_core::Clock;
@@ -35,9 +35,6 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tokio::time::timeout_at;
 use tokio_util::sync::CancellationToken;
-
-/// The subscription is confirmed again before sending if its last confirmation is older than this.
-const FRESH: Duration = Duration::from_millis(500);
 
 /// The most that is stored of a response, in bytes. The schema has the same limit.
 const RESPONSE_LIMIT: usize = 1024;
@@ -227,7 +224,7 @@ async fn attempt(deliverer: &Deliverer, job: &Job, reservation: Option<Reservati
         // The script runs before the attempt's time begins, so that waiting for a turn cannot cause a timeout.
         let wait = spare_lease(job).unwrap_or_default().min(job.subscription.config.push.attempt_timeout);
         let mut scripted = script::run(scripts, &job.subscription, &event, wait, reservation).await?;
-        still_ours(pool, job).await?;
+        still_ours(job).await?;
         let destination = resolve(network, &job.subscription).await.map_err(Halt::Ended)?;
         // This comes late, because some signatures are valid for only a few seconds.
         let signature = renew(&network.clock, job, &mut event, scripted.as_mut()).await?;
@@ -245,7 +242,7 @@ async fn attempt(deliverer: &Deliverer, job: &Job, reservation: Option<Reservati
     if shutdown.is_cancelled() {
         return Err(Halt::GiveBack);
     }
-    composed.outgoing.erasure_check = Some(ErasureCheck::new(pool, claim, job.confirmed));
+    composed.outgoing.erasure_check = Some(ErasureCheck::new(job.recheck.clone(), claim));
     Ok(Ended { signature, ..send(network, composed, destination).await.ok_or(Halt::GiveBack)? })
 }
 
@@ -403,6 +400,7 @@ async fn whole_event(pool: &Pool, large_bodies: &LargeBodies, job: &Job) -> Resu
     let mut event = job.fetched.event.clone();
     let Some(size) = job.fetched.missing else { return Ok(event) };
     let memory = large_bodies.reserve(size.unsigned_abs() as usize).await.ok_or(Halt::GiveBack)?;
+    spare_lease(job).ok_or(Halt::GiveBack)?;
     let connection = pool.get().await.map_err(|_| Halt::GiveBack)?;
     let loading =
         event_body::load(&connection, &event.source, event.sequence, Day::containing(job.claim.received_at));
@@ -430,15 +428,9 @@ fn spare_lease(job: &Job) -> Option<Duration> {
     job.lease_until.checked_duration_since(Instant::now() + needed)
 }
 
-/// Checks that the lease covers a whole attempt and its recording, and that the subscription is active (L8).
-async fn still_ours(pool: &Pool, job: &Job) -> Result<(), Halt> {
+/// Checks that the subscription is active, and that the lease then covers a whole attempt and its recording (L8).
+async fn still_ours(job: &Job) -> Result<(), Halt> {
     spare_lease(job).ok_or(Halt::GiveBack)?;
-    if job.confirmed.elapsed() < FRESH {
-        return Ok(());
-    }
-    let connection = pool.get().await.map_err(|_| Halt::GiveBack)?;
-    match store::confirm(&connection, &[&job.claim.subscription]).await {
-        Ok(active) if !active.is_empty() => Ok(()),
-        _ => Err(Halt::GiveBack),
-    }
+    let may_send = job.recheck.is_active(&job.claim.subscription).await && spare_lease(job).is_some();
+    may_send.then_some(()).ok_or(Halt::GiveBack)
 }

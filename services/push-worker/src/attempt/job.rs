@@ -1,5 +1,6 @@
 //! The messages from the claiming loop to attempts, and from attempts to the recorder.
 
+use crate::attempt::recheck::Recheck;
 use crate::attempt::subscription::PreparedSubscription;
 use crate::limits::script_queue::Reservation;
 use crate::limits::slots::Slot;
@@ -22,8 +23,7 @@ pub struct Job {
     pub claimed_at: OffsetDateTime,
     /// The earliest possible end of the lease.
     pub lease_until: Instant,
-    /// When the database last confirmed that the subscription is active.
-    pub confirmed: Instant,
+    pub recheck: Arc<Recheck>,
     /// None for an ordered subscription, which has no window.
     pub ticket: Option<Ticket>,
     /// None without a script.

@@ -1,6 +1,6 @@
 //! Sends a request to a checked address and reads the response.
 
-use crate::attempt::erasure_check::ErasureCheck;
+use crate::attempt::recheck::ErasureCheck;
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use hooks_api::{ErrorKind, FieldError};

@@ -2,6 +2,7 @@
 
 use crate::attempt::deliver::{Deliverer, deliver};
 use crate::attempt::job::{Job, Report};
+use crate::attempt::recheck::Recheck;
 use crate::claim::batch::Batch;
 use crate::claim::cache::SubscriptionCache;
 use crate::limits::Limits;
@@ -34,9 +35,12 @@ impl Starter {
         }
         metrics.claims.inc_by(batch.claims.len() as u64);
         metrics.reclaims.inc_by(batch.claims.iter().filter(|claim| claim.lost_claims > 0).count() as u64);
+        let (active, events) =
+            (batch.active.keys().cloned().collect(), batch.events.keys().cloned().collect());
+        let recheck = Arc::new(Recheck::new(self.deliverer.pool.clone(), active, events, batch.confirmed));
         for claim in &batch.claims {
             let (deliverer, reports) = (self.deliverer.clone(), self.reports.clone());
-            let job = job(claim.clone(), &batch, subscriptions, limits);
+            let job = job(claim.clone(), &batch, recheck.clone(), subscriptions, limits);
             self.tasks.spawn(async move {
                 let report = match job {
                     Ok(job) => deliver(&deliverer, job).await,
@@ -51,6 +55,7 @@ impl Starter {
 fn job(
     claim: Claimed,
     batch: &Batch,
+    recheck: Arc<Recheck>,
     subscriptions: &SubscriptionCache,
     limits: &Limits,
 ) -> Result<Job, Box<Report>> {
@@ -71,7 +76,7 @@ fn job(
         fetched: fetched.clone(),
         claimed_at: picked.read_at,
         lease_until: batch.started + subscriptions.config().push.lease,
-        confirmed: batch.confirmed,
+        recheck,
         ticket: (!picked.ordered).then(|| windows.start(id, claim.in_flight as usize)).flatten(),
         reservation: picked.has_script.then(|| script_queue.enter(id)),
         slot,

@@ -1,11 +1,11 @@
 //! Loads the events of deliveries.
 
 use super::claimed::Claimed;
-use super::{Error, FETCH_EVENTS, IS_ERASED};
+use super::{ERASED, Error, FETCH_EVENTS};
 use hooks_core::day::Day;
 use hooks_core::db::{Connection, FromRow};
 use hooks_core::event::Event;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 
 /// An event, perhaps without its body.
 #[derive(Debug, Clone, FromRow)]
@@ -46,9 +46,14 @@ fn ranges<'a>(events: &[(&'a str, i64)]) -> (Vec<&'a str>, Vec<i64>, Vec<i64>) {
     runs.map(|run| (run[0].0, run[0].1, run[run.len() - 1].1)).collect()
 }
 
-/// Whether an event was erased.
-pub async fn is_erased(connection: &Connection, source: &str, sequence: i64) -> Result<bool, Error> {
-    Ok(connection.row(IS_ERASED, &[&source, &sequence]).await?.is_some())
+/// Which of these events, each a source and a sequence, were erased.
+pub async fn erased(
+    connection: &Connection,
+    events: &[(String, i64)],
+) -> Result<HashSet<(String, i64)>, Error> {
+    let (sources, sequences): (Vec<String>, Vec<i64>) = events.iter().cloned().unzip();
+    let rows = connection.rows(ERASED, &[&sources, &sequences]).await?;
+    Ok(rows.iter().map(|row| (row.get("source"), row.get("sequence"))).collect())
 }
 
 #[cfg(test)]

@@ -15,7 +15,7 @@ pub use claims::{
     cancel, cancel_erased, confirm, disable_unusable, fail_unsent, give_back, give_back_unknown, pass_turns,
     pick, put_newest_first, reclaim, take, with_work,
 };
-pub use events::{Fetched, fetch_events, is_erased};
+pub use events::{Fetched, erased, fetch_events};
 pub use filters::{
     Candidate, Matching, Page, PageLimit, Passed, Passing, Waiting, filtered, filters, has_filters,
     next_events, pass_events,
@@ -60,7 +60,10 @@ hooks_core::statements! {
     /// Which of the subscriptions $1 are active. Runs after a claim was committed, right before sending (L8).
     CONFIRM = "select subscription_id, cursor from hooks_relay.subscription_cursors
          where subscription_id = any($1) and state = 'active'";
-    IS_ERASED = "select from hooks_relay.erased_events where source = $1 and sequence = $2";
+    /// Which of the events with the sources $1 and the sequences $2 were erased.
+    ERASED =
+        "select a.source, a.sequence from unnest($1::text[], $2::bigint[]) as a (source, sequence)
+         where exists (select from hooks_relay.erased_events e where e.source = a.source and e.sequence = a.sequence offset 0)";
     FILTERED = include_str!("filtered.sql");
     HAS_FILTERS = "select from hooks_relay.subscription_cursors where filter_id is not null limit 1";
     /// The filters and ordering keys of the subscriptions $1.

@@ -7,8 +7,11 @@ use hooks_core::db::{ConnectionOptions, Sql, Target, connect};
 use hooks_push_worker::claim::batch::ClaimRequest;
 use hooks_push_worker::store::{self, Pick, STATEMENTS};
 use hooks_testkit::db::TestDb;
+use hooks_testkit::gate::Gate;
 use hooks_testkit::proxy::{At, Proxy};
+use hooks_testkit::receiver::Receiver;
 use hooks_testkit::until;
+use std::time::Duration;
 
 /// The partitions in the plan of a statement with these arguments.
 async fn partitions_in_plan(
@@ -202,4 +205,39 @@ async fn plan_for_an_empty_table_does_not_read_finished_deliveries() {
         scans.len() == 2 && scans[0].contains("deliveries_processing") && scans[1].contains("deliveries_due"),
         "{scans:?}"
     );
+}
+
+#[tokio::test]
+async fn wk18_deliveries_of_a_slow_claim_are_checked_again_together() {
+    let (rig, receiver, gate) = (Rig::new().await, Receiver::start().await, Gate::closed());
+    rig.subscribe("active", &receiver.url("/active")).await;
+    let paused = rig.subscribe("paused", &receiver.url("/paused")).await;
+    rig.db.execute("update subscription_cursors set window_size = 50", &[]).await;
+    rig.events(50).await;
+    // The events of returned claims are loaded after their subscriptions were confirmed.
+    let connection = rig.connection().await;
+    give_back(&connection, &claim_up_to(&connection, 200).await).await;
+    let url = rig.db.url_for("push_worker");
+    let proxy = Proxy::to_database(&url).await;
+    let loading = proxy.hold_when(At::sql_with("between a.first and a.last"), gate.clone());
+    let confirmations = proxy.count(At::sql_with("select subscription_id, cursor from"));
+    let mut config = rig.config("");
+    config.database_url = proxy.url(&url).into();
+    let worker = rig.start(config, |dependencies| dependencies).await;
+
+    loading.wait(TIMEOUT).await;
+    assert_eq!(rig.count("processing").await, 100);
+    rig.db
+        .execute("update subscription_cursors set state = 'paused' where subscription_id = $1", &[&paused])
+        .await;
+    // Nothing shows from outside that the confirmation has become too old.
+    tokio::time::sleep(Duration::from_millis(500)).await;
+    gate.open();
+    until(TIMEOUT, "every claim to end", async || {
+        rig.count("delivered").await >= 50 && rig.count("processing").await == 0
+    })
+    .await;
+    worker.stop().await;
+    assert_eq!(["/active", "/paused"].map(|path| receiver.requests_to(path).len()), [50, 0]);
+    assert!((2..20).contains(&confirmations.fired()), "{} confirmations", confirmations.fired());
 }
