@@ -51,8 +51,10 @@ pub async fn erased(
     connection: &Connection,
     events: &[(String, i64)],
 ) -> Result<HashSet<(String, i64)>, Error> {
-    let (sources, sequences): (Vec<String>, Vec<i64>) = events.iter().cloned().unzip();
-    let rows = connection.rows(ERASED, &[&sources, &sequences]).await?;
+    let mut sorted = Vec::from_iter(events.iter().map(|(source, sequence)| (source.as_str(), *sequence)));
+    sorted.sort_unstable();
+    let (sources, firsts, lasts) = ranges(&sorted);
+    let rows = connection.rows(ERASED, &[&sources, &firsts, &lasts]).await?;
     Ok(rows.iter().map(|row| (row.get("source"), row.get("sequence"))).collect())
 }
 

@@ -60,10 +60,12 @@ hooks_core::statements! {
     /// Which of the subscriptions $1 are active. Runs after a claim was committed, right before sending (L8).
     CONFIRM = "select subscription_id, cursor from hooks_relay.subscription_cursors
          where subscription_id = any($1) and state = 'active'";
-    /// Which of the events with the sources $1 and the sequences $2 were erased.
+    /// The erased events of the sources $1 with sequence numbers from $2 to $3.
     ERASED =
-        "select a.source, a.sequence from unnest($1::text[], $2::bigint[]) as a (source, sequence)
-         where exists (select from hooks_relay.erased_events e where e.source = a.source and e.sequence = a.sequence offset 0)";
+        "select a.source, e.sequence from unnest($1::text[], $2::bigint[], $3::bigint[]) as a (source, first, last)
+         cross join lateral (
+             select sequence from hooks_relay.erased_events
+             where source = a.source and sequence between a.first and a.last offset 0) e";
     FILTERED = include_str!("filtered.sql");
     HAS_FILTERS = "select from hooks_relay.subscription_cursors where filter_id is not null limit 1";
     /// The filters and ordering keys of the subscriptions $1.

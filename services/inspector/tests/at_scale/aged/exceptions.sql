@@ -45,8 +45,6 @@ create view fixture.growing (pattern, buffers) as select e.* from fixture.size, 
     ('inspector/deliveries::FOR_SUBSCRIPTION', 1500),
     ('inspector/status::OUTCOMES', 10000),
     ('inspector/deliveries::FAILURES', 5000),
-    -- A look-up for each event of a claim, which has at most 1,024. Chance decides whether a claim is slow enough to need it.
-    ('push-worker/store::ERASED', 2 * 1024),
     -- A connection reads the catalog when it first runs a function, and chance decides which statement does that.
     ('(COUNT_AFTER|COUNT_BACKLOG|LOCK_REPLAY_HEAD|samples::BACKLOG|store::LAG)', 300)
 ) e;
