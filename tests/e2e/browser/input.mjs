@@ -1,5 +1,6 @@
 // The pages without scripts, without a mouse, and with shortcuts.
 import assert from "node:assert/strict";
+import { sql } from "../kit/relay.mjs";
 import { Keys, go, newPage, password, press, rows, see, signIn } from "./browser.mjs";
 import { until } from "./relay.mjs";
 
@@ -80,15 +81,17 @@ export async function byKeyboard({ admin: ada, step, picture }) {
   assert.equal(await ada.evaluate(() => document.activeElement.name), "to");
   step("the keyboard is enough to skip to the content, search, open an event and replay it, with a visible focus");
 
+  // An earlier retry that failed now would add a row between the two.
+  const open = `select count(*) from deliveries d join push_subscriptions s on s.id = d.subscription_id
+    where s.name = 'warehouse' and d.completed_at is null`;
+  await until("the retries to end", async () => (await sql(open)).trim() === "0");
   await go(ada, "/events?push=failed");
   const [first, second] = await rows(ada).evaluateAll((links) => links.map((link) => link.getAttribute("href")));
-  if (second) {
-    await go(ada, first);
-    await keys("j");
-    await ada.waitForURL(`**${second}`);
-    await keys("k");
-    await ada.waitForURL(`**${first}`);
-  }
+  await go(ada, first);
+  await keys("j");
+  await ada.waitForURL(`**${second}`);
+  await keys("k");
+  await ada.waitForURL(`**${first}`);
   await keys("g", "d");
   await ada.getByRole("heading", { name: "Deliveries" }).waitFor();
   await ada.waitForLoadState();
